@@ -1,5 +1,6 @@
 import Foundation
 import Glibc
+import Model
 
 /// A node of somebody who is not root: root of a user namespace, and nobody special outside.
 ///
@@ -92,12 +93,17 @@ package struct OrdinaryUser: Hashable, Sendable {
     static func mark(in run: String) -> String { "\(run)/users" }
 
     /// The namespace of containers that an earlier daemon has left running.
-    private static func joining(_ run: String) -> [String] {
+    ///
+    /// A bundle whose removal was cut short is no container, and a zombie, which has its namespace until
+    /// it is reaped, does not run: for their sake nobody keeps users that are his no more.
+    static func joining(_ run: String) -> [String] {
         guard let inode = Files.text(mark(in: run)).flatMap({ UInt64($0) }) else { return [] }
-        for name in Files.names(in: "\(run)/bundles") where !Files.exists("\(run)/exits/\(name)") {
+        for name in Files.names(in: "\(run)/bundles")
+        where ContainerID(name) != nil && !Files.exists("\(run)/exits/\(name)") {
             for file in ["sandbox", "conmon.pid"] {
                 let text = Files.text("\(run)/bundles/\(name)/\(file)") ?? ""
-                guard let process = text.split(separator: " ").first.flatMap({ pid_t($0) })
+                guard let process = text.split(separator: " ").first.flatMap({ pid_t($0) }),
+                    ProcessUsage(process) != nil
                 else { continue }
                 var status = stat()
                 if stat("/proc/\(process)/ns/user", &status) == 0, UInt64(status.st_ino) == inode {

@@ -1,3 +1,5 @@
+import Glibc
+import Model
 import Testing
 
 @testable import Runner
@@ -127,5 +129,29 @@ import Testing
                 ProcessUsage(status: text, transfers: "", ticksPerSecond: 100, pageSizeBytes: 1)
                     == nil)
         }
+    }
+
+    /// What an earlier daemon has left of a container.
+    enum Remains: CaseIterable { case running, exited, halfRemoved, zombie }
+
+    @Test(arguments: Remains.allCases)
+    func `a daemon keeps its former users for a running container alone`(remains: Remains) throws {
+        let run = try TemporaryFolder()
+        let zombie = try Spawner.spawn(
+            "/bin/true", [], directory: nil, output: -1, inherited: -1, environment: [])
+        defer { _ = Spawner.wait(for: zombie) }
+        var end = siginfo_t()
+        while waitid(P_PID, id_t(zombie), &end, WEXITED | WNOWAIT) < 0, errno == EINTR {}
+        var generator = SystemRandomNumberGenerator()
+        let task = TaskID(at: WallTime(milliseconds: 0), using: &generator)
+        let id = ContainerID(task: task, token: .zero)
+        let bundle = "\(run.path)/bundles/\(id)" + (remains == .halfRemoved ? ".removed" : "")
+        for directory in [bundle, "\(run.path)/exits"] { try Files.makeDirectory(directory) }
+        let monitor = remains == .zombie ? zombie : getpid()
+        try Files.write(Array("\(monitor)".utf8), to: "\(bundle)/conmon.pid")
+        if remains == .exited { try Files.write([], to: "\(run.path)/exits/\(id)") }
+        try OrdinaryUser.leaveMark(in: run.path)
+        let words = withExtendedLifetime(run) { OrdinaryUser.joining(run.path) }
+        #expect(words.prefix(2) == (remains == .running ? ["--join", "\(monitor)"] : []))
     }
 }
