@@ -8,6 +8,8 @@ extension Membership {
         askRival(emit: emit)
         guard probes.hasRoom, let target = nextInRound() else { return }
         probe(target, because: .round, emit: emit)
+        // A damaged disk may have lost this node's own admission, and no fingerprint shows that.
+        if ring?[id] == nil, shutOut == nil { ask(target, for: id, emit: emit) }
     }
 
     /// The next member of the round; the order of each round is drawn anew.

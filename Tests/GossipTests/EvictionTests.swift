@@ -179,8 +179,9 @@ import Testing
         #expect(network.machines[5].membership?.shutOut != nil)
     }
 
-    @Test func `a disk that has lost its node's admission shuts nobody out`() throws {
-        let network = try network()
+    @Test(arguments: 1...30 as ClosedRange<UInt64>)
+    func `a disk that has lost its node's admission shuts nobody out`(seed: UInt64) throws {
+        let network = try network(seed: seed)
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
         network.run(for: .seconds(3))
         network.kill(2)
