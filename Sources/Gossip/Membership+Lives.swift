@@ -45,9 +45,32 @@ extension Membership {
             // sent before it may be a replay.
             return proved(envelope, above: envelope.counter - 1, packet, emit: emit)
         default:
-            challenge(envelope, packet, emit: emit)
+            if !answerGreeting(message, envelope, packet, emit: emit) {
+                challenge(envelope, packet, emit: emit)
+            }
             return false
         }
+    }
+
+    /// Answers a member's first probe without a challenge, if neither has anything to tell the other;
+    /// returns whether that was so (`Docs/Decisions/0034`).
+    ///
+    /// It may be a recording, so nothing of it is believed. The answer is as large as the probe, and goes
+    /// to where the member is known to be.
+    private mutating func answerGreeting(
+        _ message: GossipMessage, _ envelope: Envelope, _ packet: PeerLife.Held,
+        emit: (GossipEffect) -> Void
+    ) -> Bool {
+        guard case .ping(let number, fingerprint, [], rider) = message, rumours.isEmpty,
+            packet.channel == .datagram, let member = table[envelope.sender],
+            member.state == .alive, member.alive.boot == envelope.boot,
+            member.alive.address == packet.source,
+            lives[member.id, default: PeerLife()].takeGreeting(envelope.boot, envelope.counter)
+        else { return false }
+        transmit(
+            .ack(number: number, view: fingerprint, [], rider: rider), to: member.id,
+            via: .datagram, emit: emit)
+        return true
     }
 
     /// A packet of a life that was replaced is a recording, or that life goes on.

@@ -59,6 +59,8 @@ struct PeerLife: Sendable {
     /// Former boot IDs, the latest last.
     private(set) var retired: [Former] = []
     private(set) var pending: [Pending] = []
+    /// The one probe that was answered before any boot ID had proven itself.
+    private var greeting: (boot: BootID, counter: UInt64)?
     private var formerLimit: RateLimit?
     private var viewLimit: RateLimit?
     private var questionLimit: RateLimit?
@@ -88,6 +90,7 @@ struct PeerLife: Sendable {
     mutating func admits(
         _ boot: BootID, _ counter: UInt64, via channel: Channel, at now: Instant
     ) -> Bool {
+        if let greeting, greeting == (boot, counter) { return false }
         if boot == self.boot { return window(channel).accepts(counter) }
         guard isRetired(boot) else { return true }
         // Streams prove nothing here: a busy one must not use up what its datagrams may.
@@ -119,6 +122,14 @@ struct PeerLife: Sendable {
         var current = limit ?? RateLimit(perSecond: perSecond, at: now)
         defer { limit = current }
         return current.admits(at: now)
+    }
+
+    /// Takes note of a greeting, which is a replay from now on; returns whether it is the first that was
+    /// heard of this sender, else nothing is changed.
+    mutating func takeGreeting(_ boot: BootID, _ counter: UInt64) -> Bool {
+        guard self.boot == nil, pending.isEmpty, greeting == nil else { return false }
+        greeting = (boot, counter)
+        return true
     }
 
     /// Takes note of a packet of the living boot ID.

@@ -13,7 +13,6 @@ extension SwimStudy {
         let cluster = cluster(of: nodeCount, salt: 1)
         var sent = [Sent](repeating: Sent(), count: nodeCount)
         var probed = [[Instant]](repeating: [], count: nodeCount)
-        let before = 3
         cluster.watch = { from, to, bytes, _ in
             sent[from].packets += 1
             sent[from].bytes += Double(bytes.count)
@@ -23,17 +22,16 @@ extension SwimStudy {
         }
         let begin = cluster.now
         cluster.run(for: period * Double(periods))
-        let strangers = theory.strangerShare(from: before, to: before + periods)
         let perPeriod = sent.map { $0.packets / Double(periods) }
         let bytes = sent.map { $0.bytes / Double(periods) }
         let busiest = perPeriod.max() ?? 0
         return detectionRows(probed, since: begin) + [
             SwimRow(
                 "packets a node and period", unit: "",
-                theory: theory.packetsPerPeriod(strangers: strangers), samples: perPeriod),
+                theory: theory.packetsPerPeriod, samples: perPeriod),
             SwimRow(
                 "the same of the busiest node", unit: "",
-                theory: theory.packetsOfBusiest(periods: periods, strangers: strangers),
+                theory: theory.packetsOfBusiest(periods: periods),
                 measured: busiest),
             SwimRow("bytes a node and period", unit: "B", theory: nil, samples: bytes),
             SwimRow(
@@ -67,7 +65,7 @@ extension SwimStudy {
     func lossRows() -> [SwimRow] {
         let count = min(nodeCount, SwimStudy.lossyNodesMax)
         let cluster = cluster(of: count, salt: 5)
-        // Until all have met: strangers' probes take more packets.
+        // Until all have met: a first probe with news takes more packets.
         cluster.run(for: period * Double(2 * count))
         let noted = Suspicions()
         cluster.watch = { from, to, bytes, channel in

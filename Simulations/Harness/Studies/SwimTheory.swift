@@ -41,20 +41,12 @@ struct SwimTheory {
 
     // MARK: Load
 
-    /// The share of probes that go to somebody who has not met the prober before, on average from one
-    /// period to another: in a cluster that has just begun, pairs meet one after the other.
-    func strangerShare(from first: Int, to last: Int) -> Double {
-        max(0, 1 - Double(first + last) / 2 / others)
-    }
-
-    /// Packets per node and period: a probe and its answer; a stranger's probe costs a challenge and
-    /// the answer to it besides.
-    func packetsPerPeriod(strangers: Double) -> Double { 2 + 2 * strangers }
+    /// Packets per node and period: a probe and its answer.
+    var packetsPerPeriod: Double { 2 }
 
     /// The same of the busiest node over some periods: it answers as many probes as come by chance.
-    func packetsOfBusiest(periods: Int, strangers: Double) -> Double {
-        (1 + strangers) * (Double(periods) + largestOfPoisson(mean: Double(periods)))
-            / Double(periods)
+    func packetsOfBusiest(periods: Int) -> Double {
+        1 + largestOfPoisson(mean: Double(periods)) / Double(periods)
     }
 
     /// The mean of the largest of `count` independent Poisson numbers.

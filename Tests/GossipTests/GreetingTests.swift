@@ -1,0 +1,86 @@
+import Model
+import Testing
+
+@testable import Gossip
+
+/// The first probe between two members that have nothing to tell each other.
+@Suite struct GreetingTests {
+    /// A quiet cluster, and two members of it that have not heard from each other.
+    private struct Stage {
+        let network = VirtualNetwork(seed: 21, count: 40)
+        let (from, to): (Int, Int)
+
+        init() throws {
+            let network = network
+            try network.form(settling: .seconds(10))
+            let receiver = 20
+            let lives = try #require(network.machines[receiver].membership).lives
+            from = try #require((1..<receiver).first { lives[network.id($0)] == nil })
+            to = receiver
+        }
+
+        var believed: BootID? { network.machines[to].membership?.lives[network.id(from)]?.boot }
+
+        func probe(differingIn difference: Difference? = nil) throws -> [UInt8] {
+            var sender = try #require(network.machines[from].membership)
+            defer { network.machines[from].membership = sender }
+            let ping = GossipMessage.ping(
+                number: 7, view: sender.fingerprint ^ (difference == .view ? 1 : 0),
+                difference == .news ? [.alive(sender.own)] : [],
+                rider: difference == .rider ? [1] : [])
+            if difference == .boot {
+                return network.packet(
+                    ping.encoded, by: network.machines[from].key, boot: BootID(1), counter: 1,
+                    to: to, via: .datagram)
+            }
+            let bytes = sender.seal(ping.encoded, to: network.id(to), via: .datagram)
+            return try #require(bytes)
+        }
+
+        /// What the receiver sends when these bytes come.
+        func answers(to bytes: [UInt8], from source: Int? = nil) -> [[UInt8]] {
+            network.recorded = []
+            network.tell(
+                to, .received(bytes, from: VirtualNetwork.address(source ?? from), via: .datagram))
+            return (network.recorded ?? []).map(\.bytes)
+        }
+
+        var isChallenged: Bool {
+            network.machines[to].membership?.lives[network.id(from)]?.pending.isEmpty == false
+        }
+    }
+
+    /// What makes a probe more than a greeting.
+    enum Difference: CaseIterable { case view, news, rider, boot, address }
+
+    @Test(arguments: [20, 40, 100])
+    func `a cluster of any size is quiet before all its members have met`(count: Int) throws {
+        let network = VirtualNetwork(seed: 14, count: count)
+        try network.form(settling: .seconds(13))
+        network.recorded = []
+        network.run(for: .seconds(10))
+        #expect(Double(network.recorded?.count ?? 0) / Double(count * 10) <= 2.1)
+    }
+
+    @Test func `a greeting is answered once, in no more bytes, and proves nothing`() throws {
+        let stage = try Stage()
+        let greeting = try stage.probe()
+        #expect(stage.answers(to: greeting).map(\.count) == [greeting.count])
+        #expect(stage.believed == nil && !stage.isChallenged)
+        #expect(stage.answers(to: greeting).isEmpty)
+        // A second one is none; and the first stays a replay when its life is believed.
+        _ = stage.answers(to: try stage.probe())
+        #expect(stage.isChallenged)
+        stage.network.run(for: .milliseconds(10))
+        #expect(stage.believed != nil)
+        #expect(stage.answers(to: greeting).isEmpty)
+    }
+
+    @Test(arguments: Difference.allCases)
+    func `a first probe that says anything new is challenged`(difference: Difference) throws {
+        let stage = try Stage()
+        _ = stage.answers(
+            to: try stage.probe(differingIn: difference), from: difference == .address ? 39 : nil)
+        #expect(stage.isChallenged && stage.believed == nil)
+    }
+}
