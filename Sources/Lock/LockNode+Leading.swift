@@ -71,7 +71,9 @@ extension LockNode {
             payload.leaseRest = leaseRest(of: session, at: now)
         }
         leadership?.proposals[context] = LockLeadership.Proposal(client: client, own: own)
-        raft(.propose(payload.encoded, context: context), at: now, emit: emit)
+        raft(
+            .propose(payload.encoded, context: context, canWait: request.opensFirstSession),
+            at: now, emit: emit)
     }
 
     /// The live session in whose place the request opens another one.
@@ -225,6 +227,13 @@ extension LockNode {
 }
 
 extension LockRequest {
+    /// Whether it is a newcomer's first: those come in crowds, and no task hangs on them.
+    fileprivate var opensFirstSession: Bool {
+        operations.allSatisfy { operation in
+            if case .openSession(_, _, after: nil, _) = operation { true } else { false }
+        }
+    }
+
     /// Whether it opens a session in place of another one.
     fileprivate var replacesSession: Bool {
         operations.contains { operation in

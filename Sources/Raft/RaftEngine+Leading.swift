@@ -63,7 +63,8 @@ extension RaftEngine {
     // MARK: Proposals
 
     mutating func propose(
-        _ command: [UInt8], context: UInt64, at now: Instant, emit: (RaftEffect) -> Void
+        _ command: [UInt8], context: UInt64, canWait: Bool, at now: Instant,
+        emit: (RaftEffect) -> Void
     ) {
         guard role == .leader, leading?.transferTarget == nil, members.isVoter(id),
             command.count <= RaftEntry.commandSizeBytesMax,
@@ -72,7 +73,10 @@ extension RaftEngine {
         else { return emit(.dropped(context: context, leader: role == .leader ? nil : leader)) }
         append(RaftEntry(term: term, content: .command(command)), emit: emit)
         emit(.proposed(context: context, index: log.lastIndex))
-        replicate(emit: emit)
+        guard canWait else { return replicate(emit: emit) }
+        for peer in members.everyone where leading?.progress[peer]?.inflight.isEmpty == true {
+            sendAppend(to: peer, isHeartbeat: false, emit: emit)
+        }
     }
 
     // MARK: Members (paper §6)

@@ -105,8 +105,8 @@ package struct RaftEngine: Sendable {
             receive(message, from: sender, at: now, emit: emit)
         case .persisted(let ticket):
             persisted(ticket, at: now, emit: emit)
-        case .propose(let command, let context):
-            propose(command, context: context, at: now, emit: emit)
+        case .propose(let command, let context, let canWait):
+            propose(command, context: context, canWait: canWait, at: now, emit: emit)
         case .proposeMembers(let voters):
             proposeMembers(voters: voters, at: now, emit: emit)
         case .readIndex(let context, let patience):

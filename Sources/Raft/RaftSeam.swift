@@ -7,7 +7,10 @@ package enum RaftEvent: Sendable {
     /// The write that the ticket names is on disk.
     case persisted(RaftTicket)
     /// The application wants a command in the log; answered by `proposed` or `dropped`.
-    case propose([UInt8], context: UInt64)
+    ///
+    /// One that `canWait` goes to a member once that has answered what is under way, or with whatever is
+    /// sent to it before: a crowd of them shares appends and writes (thesis §10.2.2).
+    case propose([UInt8], context: UInt64, canWait: Bool = false)
     /// The leader should change the voters to these; ignored while another change is under way.
     case proposeMembers(voters: [NodeID])
     /// The application wants to know from which index on its state is current; answered by

@@ -135,9 +135,10 @@ final class Transcript {
 
     private func performRequest(_ verb: String, _ words: [String], _ numbers: [Int]) -> Bool {
         switch verb {
-        case "propose":
+        case "propose", "propose-waiting":
+            let canWait = verb == "propose-waiting"
             for word in words.dropFirst(2) {
-                bench.step(numbers[0], .propose(Array(word.utf8), context: 1))
+                bench.step(numbers[0], .propose(Array(word.utf8), context: 1, canWait: canWait))
             }
         case "read":
             let patience = Duration.milliseconds(numbers.count > 2 ? numbers[2] : 0)
