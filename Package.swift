@@ -1,4 +1,5 @@
 // swift-tools-version: 6.2
+import Glibc
 import PackageDescription
 
 /// Settings that every Swift target shares: warnings are errors, imports are internal.
@@ -21,6 +22,9 @@ func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String
         name: name, dependencies: dependencies, exclude: exclude, swiftSettings: settings)
 }
 
+/// Has each start read kilobytes of relocations instead of megabytes, where the C library's loader can.
+let packedRelocations = __GLIBC_MINOR__ >= 36 ? ["-Xlinker", "-zpack-relative-relocs"] : []
+
 /// Links a program with Swift's libraries in it: it runs where there are none, starts sooner, and is
 /// quicker by a tenth or more.
 ///
@@ -31,7 +35,8 @@ let selfContained: [LinkerSetting] =
         .unsafeFlags([
             "-static-stdlib", "-use-ld=lld", "-Xlinker", "--no-export-dynamic",
             "-L\(Context.packageDirectory)/Packaging/Static",
-        ])
+        ]),
+        .unsafeFlags(packedRelocations),
     ]
     // What Foundation consists of: modules that were compiled to be linked with either kind don't say.
     + ["CoreFoundation", "_FoundationICU", "_FoundationCShims", "_FoundationCollections"].map {

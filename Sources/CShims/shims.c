@@ -12,6 +12,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <string.h>
@@ -371,6 +372,18 @@ void magpie_map_zeroed_data(void) {
     // Kernels before 5.14 can't, and nothing is lost.
     if (begin < end) madvise((void *)begin, end - begin, MADV_POPULATE_WRITE);
 #endif
+}
+
+uint64_t magpie_memory_available_bytes(void) {
+    FILE *file = fopen("/proc/meminfo", "re");
+    if (file == NULL) return UINT64_MAX;
+    char line[128];
+    unsigned long long kibibytes;
+    uint64_t bytes = UINT64_MAX;
+    while (bytes == UINT64_MAX && fgets(line, sizeof line, file) != NULL)
+        if (sscanf(line, "MemAvailable: %llu", &kibibytes) == 1) bytes = kibibytes << 10;
+    fclose(file);
+    return bytes;
 }
 
 uint64_t magpie_allocated_bytes(void) {

@@ -30,14 +30,23 @@ struct APIServer: Sendable {
     ///
     /// Over TLS each source has its share (`ConnectionShares`).
     static let connectionsMax = 4_096
+    /// How many connections the kernel holds that are not accepted yet.
+    static let backlogMax: Int32 = 256
     /// A connection on which nobody asks for anything is closed after this.
     static let idleMax: TimeAmount = .seconds(90)
+
+    /// Where a server listens.
+    enum Place {
+        case hostname(String, port: Int)
+        /// On a socket that listens already, and is the server's from now on.
+        case descriptor(Int32)
+    }
 
     /// Serves until it is canceled; `ready` is told the port once the socket is open.
     ///
     /// What a request may do is asked once its route is known, and before it is answered.
     func run(
-        on address: BindAddress, logger: Logger,
+        on place: Place, logger: Logger,
         ready: @escaping @Sendable (_ port: Int?) -> Void
     ) async throws {
         let router = Router(context: APIContext.self)
@@ -55,26 +64,46 @@ struct APIServer: Sendable {
             responder: APIServer.responder(router.buildResponder(), logger),
             configuration: HTTP1Channel.Configuration(idleTimeout: APIServer.idleMax))
         guard case .tls(let certificate) = door else {
-            return try await serve(channel, on: address, logger, ready)
+            return try await serve(channel, on: place, logger, ready)
         }
         let secured = try TLSChannel(channel, tlsConfiguration: certificate.configuration)
-        try await serve(SharedChannel(secured), on: address, logger, ready)
+        try await serve(SharedChannel(secured), on: place, logger, ready)
     }
 
-    /// Hummingbird's `Application` does the same with services that take two milliseconds to start.
+    /// Hummingbird's `Server` does the same, but takes no socket that listens already.
     private func serve(
-        _ channel: some ServerChildChannel, on address: BindAddress, _ logger: Logger,
+        _ channel: some ServerChildChannel, on place: Place, _ logger: Logger,
         _ ready: @escaping @Sendable (_ port: Int?) -> Void
     ) async throws {
-        let server = Server(
-            childChannelSetup: channel,
-            configuration: ServerConfiguration(
-                address: address,
-                availableConnectionsDelegate: MaximumAvailableConnections(
-                    APIServer.connectionsMax)),
-            onServerRunning: { ready($0.localAddress?.port) },
-            eventLoopGroup: MultiThreadedEventLoopGroup.singleton, logger: logger)
-        try await server.run()
+        let bootstrap = ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+            .serverChannelOption(.backlog, value: APIServer.backlogMax)
+            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .childChannelOption(.allowRemoteHalfClosure, value: true)
+            .serverChannelInitializer { listener in
+                listener.eventLoop.makeCompletedFuture {
+                    try listener.pipeline.syncOperations.addHandler(
+                        AvailableConnectionsChannelHandler(maxConnections: APIServer.connectionsMax)
+                    )
+                }
+            }
+        let setUp = { @Sendable (connection: any NIOCore.Channel) in
+            channel.setup(channel: connection, logger: logger)
+        }
+        let listener =
+            switch place {
+            case .hostname(let host, let port):
+                try await bootstrap.bind(host: host, port: port, childChannelInitializer: setUp)
+            case .descriptor(let descriptor):
+                try await bootstrap.bind(descriptor, childChannelInitializer: setUp)
+            }
+        ready(listener.channel.localAddress?.port)
+        await withDiscardingTaskGroup { group in
+            try? await listener.executeThenClose { connections in
+                for try await connection in connections {
+                    group.addTask { await channel.handle(value: connection, logger: logger) }
+                }
+            }
+        }
         guard Task.isCancelled else {
             throw StartFailure("the system has closed a socket of the API; start the daemon again")
         }

@@ -204,11 +204,8 @@ struct DataDirectory: ~Copyable {
     /// - Parameters:
     ///   - bytes: What it is to hold.
     ///   - file: Its path.
-    ///   - syncsName: Whether this waits for the directory too. Without, a crash may bring back what was
-    ///     there before: for files that mean nothing until the database is made beside them, since
-    ///     SQLite then does the same.
     /// - Throws: `StartFailure`; the file is as before, or already as it was to be.
-    static func write(_ bytes: [UInt8], to file: String, syncsName: Bool = true) throws {
+    static func write(_ bytes: [UInt8], to file: String) throws {
         let folder = URL(fileURLWithPath: file).deletingLastPathComponent().path
         let temporary = file + ".new"
         let descriptor = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
@@ -218,7 +215,7 @@ struct DataDirectory: ~Copyable {
         let failure = errno
         close(descriptor)
         errno = failure
-        guard isDone, rename(temporary, file) == 0, !syncsName || DurableStore.isSynced(folder)
+        guard isDone, rename(temporary, file) == 0, DurableStore.isSynced(folder)
         else { throw DataDirectory.unusable(file, "can't be written") }
     }
 

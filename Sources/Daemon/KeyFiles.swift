@@ -19,7 +19,7 @@ struct KeyFiles: Sendable {
     /// The seed of the present key; drawn at the first start, readable by its owner alone.
     func seed() throws -> [UInt8] {
         if let seed = try read(file) { return seed }
-        return try draw(to: file, syncsName: false)
+        return try draw(to: file)
     }
 
     /// The key that is to take its place, if one was drawn and has not yet.
@@ -27,7 +27,7 @@ struct KeyFiles: Sendable {
 
     /// The key that is to take its place: the one that waits already, or a new one.
     func drawNextKey() throws -> NodeKey {
-        try nextKey() ?? NodeKey(seed: try draw(to: nextFile, syncsName: true))
+        try nextKey() ?? NodeKey(seed: try draw(to: nextFile))
     }
 
     /// The seed of a key, if one of the two is it.
@@ -55,12 +55,12 @@ struct KeyFiles: Sendable {
         return Array(data)
     }
 
-    private func draw(to file: String, syncsName: Bool) throws -> [UInt8] {
+    private func draw(to file: String) throws -> [UInt8] {
         var generator = SystemRandomNumberGenerator()
         let seed = (0..<NodeKey.seedSizeBytes).map { _ in
             UInt8.random(in: 0...255, using: &generator)
         }
-        try DataDirectory.write(seed, to: file, syncsName: syncsName)
+        try DataDirectory.write(seed, to: file)
         return seed
     }
 }

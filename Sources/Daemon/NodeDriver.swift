@@ -458,15 +458,8 @@ final class NodeDriver: @unchecked Sendable {
     // MARK: The machine
 
     private var pressure: MachinePressure {
-        var available = UInt64.max
-        if let text = try? String(contentsOfFile: "/proc/meminfo", encoding: .utf8),
-            let line = text.split(separator: "\n").first(where: { $0.hasPrefix("MemAvailable:") }),
-            let kilobytes = line.split(separator: " ").dropFirst().first.flatMap({ UInt64($0) })
-        {
-            available = kilobytes << 10
-        }
-        return MachinePressure(
-            memoryAvailableBytes: available,
+        MachinePressure(
+            memoryAvailableBytes: magpie_memory_available_bytes(),
             isDiskFull: DiskRoom(of: dataDirectory)?.isFull == true)
     }
 }

@@ -2,7 +2,6 @@ import Cluster
 import Dispatch
 import Foundation
 import Glibc
-import Hummingbird
 import Logging
 import Model
 import NIOCore
@@ -89,12 +88,10 @@ struct Serving: Sendable {
         let serverLogger = quiet
         group.addTask {
             try await Serving.naming("the socket \(socket)", remedy: "check its directory") {
-                try await local.run(
-                    on: .unixDomainSocket(path: socket), logger: serverLogger
-                ) { _ in
-                    chmod(socket, 0o600)
-                    doors.opened(nil)
-                }
+                let descriptor = try LocalSocket.listen(at: socket)
+                doors.opened(nil)
+                try await LocalSocket.waitForClient(of: descriptor)
+                try await local.run(on: .descriptor(descriptor), logger: serverLogger) { _ in }
             }
         }
         guard let api = settings.api else { return }

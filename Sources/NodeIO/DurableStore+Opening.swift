@@ -29,6 +29,7 @@ extension DurableStore {
             failure = error
         }
         if let store = opened {
+            if store.isNew { return (store, DurableImage(), DurableDamage()) }
             var (image, damage) = try store.salvage()
             damage.keptAs = kept
             try checkIdentity(damage, path)

@@ -10,6 +10,8 @@ package import Model
 /// failed one takes with it, is decided by `WriteQueue`, as in the simulator.
 package final class DurableStore: @unchecked Sendable {
     let database: DatabaseQueue
+    /// Whether there was no file when it was opened.
+    let isNew: Bool
     private let queue = DispatchQueue(label: "magpie.store")
     private let lock = NSLock()
     /// What is to be written; guarded by the lock.
@@ -30,8 +32,13 @@ package final class DurableStore: @unchecked Sendable {
     package init(path: String, done: @escaping Done) throws {
         self.done = done
         var configuration = Configuration()
+        var status = stat()
+        let isNew = stat(path, &status) != 0 && errno == ENOENT
+        self.isNew = isNew
         configuration.prepareDatabase { database in
-            // Of an empty file, one write that is there whole or not at all.
+            // Of an empty file, one write that is there whole or not at all: it needs no journal, which
+            // would be a file more, and more waits for the disk.
+            if isNew { try database.execute(sql: "PRAGMA journal_mode = MEMORY") }
             try database.execute(sql: "PRAGMA synchronous = NORMAL")
             try database.execute(sql: "PRAGMA journal_mode = WAL")
         }

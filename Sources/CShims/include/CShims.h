@@ -108,6 +108,9 @@ void magpie_unmap_text(void);
 /// of them, and a start would take as many faults.
 void magpie_map_zeroed_data(void);
 
+/// How much memory the machine has for new programs; `UINT64_MAX` where the kernel does not say.
+uint64_t magpie_memory_available_bytes(void);
+
 /// How many bytes the allocator has given out and not got back; for benchmarks.
 uint64_t magpie_allocated_bytes(void);
 
