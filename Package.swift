@@ -101,6 +101,7 @@ let package = Package(
         .target(
             name: "ControlAPI", dependencies: ["Model"],
             resources: [.embedInCode("openapi.json")], swiftSettings: settings),
+        .target(name: "Secrets", swiftSettings: settings),
         .target(
             name: "NodeIO",
             dependencies: [
@@ -119,6 +120,7 @@ let package = Package(
             name: "Daemon",
             dependencies: [
                 "Model", "Gossip", "Cluster", "NodeIO", "Runner", "ControlAPI", "CShims", "Sodium",
+                "Secrets",
                 // Not imported, but parts of a `Node`: where one of them changes its layout, a build that
                 // goes on from an earlier one must compile the daemon, too.
                 "CRDT", "Raft", "Lock",
@@ -138,7 +140,7 @@ let package = Package(
         .target(
             name: "Client",
             dependencies: [
-                "Model", "ControlAPI",
+                "Model", "ControlAPI", "Secrets",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
@@ -203,7 +205,7 @@ let package = Package(
             "DaemonTests",
             [
                 "Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "Daemon", "NodeIO", "Runner",
-                "ControlAPI",
+                "ControlAPI", "Secrets",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),

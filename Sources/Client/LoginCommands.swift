@@ -2,6 +2,7 @@ import ArgumentParser
 import ControlAPI
 import Foundation
 import NIOHTTP1
+import Secrets
 
 /// `client login`: keeps a node's token and certificate for later commands.
 struct LoginCommand: AsyncParsableCommand {
@@ -38,9 +39,7 @@ struct LoginCommand: AsyncParsableCommand {
         try await reporting {
             let place = try Connection.hostAndPort(of: node)
             let certificate = ca == nil ? try await certificate(of: place) : nil
-            let token =
-                try tokenFile.map(SecretInput.file)
-                ?? SecretInput.input(prompt: "token for \(node): ")
+            let token = try token()
             let login = Login(
                 token: token, certificate: certificate.map { Data($0) },
                 authorities: ca.map { $0 == "system" ? "" : LoginCommand.absolute($0) })
@@ -79,7 +78,7 @@ struct LoginCommand: AsyncParsableCommand {
             return der
         }
         guard
-            SecretInput.confirm(
+            LoginCommand.confirm(
                 "The node at \(node) shows the certificate\n    \(found)\nIs that what its daemon "
                     + "printed when it started?")
         else {
@@ -92,6 +91,26 @@ struct LoginCommand: AsyncParsableCommand {
 
     private static func absolute(_ path: String) -> String {
         path.hasPrefix("/") ? path : "\(FileManager.default.currentDirectoryPath)/\(path)"
+    }
+
+    private func token() throws -> String {
+        do {
+            if let tokenFile { return try SecretInput.file(tokenFile) }
+            return try SecretInput.input(prompt: "token for \(node): ")
+        } catch {
+            throw ClientFailure("login: \(error.message)")
+        }
+    }
+
+    /// Asks a question that is answered with yes or no, at the terminal.
+    private static func confirm(_ question: String) -> Bool {
+        guard let terminal = fopen("/dev/tty", "r+") else { return false }
+        defer { fclose(terminal) }
+        fputs("\(question) [yes/no] ", terminal)
+        var answer = [CChar](repeating: 0, count: 64)
+        guard fgets(&answer, Int32(answer.count), terminal) != nil else { return false }
+        let text = String(decoding: answer.prefix { $0 != 0 }.map(UInt8.init), as: UTF8.self)
+        return text.trimmingCharacters(in: .whitespacesAndNewlines).lowercased() == "yes"
     }
 }
 

@@ -15,7 +15,7 @@ enum Daemon {
     struct Join: Sendable {
         var seeds: [String]
         /// A directory that belongs to the cluster already needs none.
-        var token: String?
+        var token: JoinTokenSource
     }
 
     /// A join that is to be asked for once the node lives.
@@ -42,6 +42,7 @@ enum Daemon {
         _ settings: DaemonSettings, _ join: Join?, _ directory: borrowing DataDirectory
     ) async throws {
         if settings.takesTasks { try becomeRoot(for: settings.dataDirectory) }
+        JoinTokenSource.hideArgument()
         let path = "\(settings.dataDirectory)/state.sqlite"
         if !FileManager.default.fileExists(atPath: path) { try directory.checkRoom() }
         let logger = makeLogger(settings)
@@ -99,7 +100,7 @@ enum Daemon {
             if let entry { try await enter(entry, driver) }
         } announce: {
             serving.announce(node, configuration, $0)
-            if origin.isFounding { await Serving.printJoinLine(driver, configuration) }
+            if origin.isFounding { await serving.printJoinLine() }
         } end: {
             await shutDown(driver, transport, store, runner)
         }
@@ -188,11 +189,7 @@ enum Daemon {
     /// Whom to ask with which token; `nil` for a node that is a member already, or founds.
     private static func entry(_ join: Join?, _ origin: NodeOrigin) throws -> Entry? {
         guard let join, origin == .join else { return nil }
-        guard let token = join.token else {
-            throw StartFailure(
-                "join: the token is missing; make one with `daemon token` on a member and give it "
-                    + "with --token or MAGPIE_TOKEN")
-        }
+        let token = try join.token.read()
         let entry = Entry(seeds: try DaemonSettings.seeds(join.seeds), token: token)
         _ = try joinToken(token)
         return entry
@@ -273,7 +270,7 @@ enum Daemon {
 
     /// A directory that belongs to one cluster does not join another.
     private static func checkCluster(_ node: Node, _ join: Join?) throws {
-        guard let text = join?.token, let cluster = node.clusterID else { return }
+        guard let cluster = node.clusterID, let text = join?.token.readIfAtHand() else { return }
         guard try joinToken(text).cluster == cluster else {
             throw StartFailure(
                 "join: the data directory belongs to another cluster than the token; choose an "

@@ -75,16 +75,22 @@ struct JoinCommand: AsyncParsableCommand {
         discussion: """
             Seeds are asked one after the other until one answers; any member will do. A node whose \
             directory belongs to the cluster already just goes on, and needs no token.
+
+            The token, from 'daemon token' on a member, is asked for at the terminal unless it is \
+            given by --token-file, MAGPIE_TOKEN or --token.
             """)
 
     @OptionGroup var options: DaemonOptions
-    @Option(help: "A join token, from `daemon token` on a member (or MAGPIE_TOKEN).")
+    @Option(help: "A file or pipe that holds the token, and that nobody else can read.")
+    var tokenFile: String?
+    @Option(help: "The token itself; other users of this machine can see it for a moment.")
     var token: String?
     @Argument(help: "Members to ask: HOST[:PORT], 7946 being the usual port.") var seeds: [String]
 
     var line: StartLine {
         var given = options.given
         given["token"] = token.map { [$0] }
+        given["token-file"] = tokenFile.map { [$0] }
         return StartLine(given: given, seeds: seeds)
     }
 

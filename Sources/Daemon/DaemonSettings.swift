@@ -6,6 +6,7 @@ import Logging
 import Model
 import NodeIO
 import Runner
+import Secrets
 
 /// What an operator has set, checked and with defaults.
 struct DaemonSettings {
@@ -35,13 +36,14 @@ struct DaemonSettings {
     var imageSizeBytesMax: UInt64
     var logLevel: Logger.Level
     var takesTasks: Bool
-    private let values: [String: [String]]
+    /// Where `join` finds its token.
+    var token: JoinTokenSource
 
     static let known: Set<String> = [
         "data-dir", "name", "bind", "advertise", "api", "rootfs", "cpus", "memory", "label",
         "profile", "allow-volume", "runtime", "retain", "log-level", "log-max", "no-tasks", "token",
         "allow-cap", "allow-host-network", "image-max", "steal-policy", "api-cert", "api-key",
-        "api-insecure-loopback",
+        "api-insecure-loopback", "token-file",
     ]
 
     /// Options that may be given several times; in a variable they are parted by commas.
@@ -53,20 +55,22 @@ struct DaemonSettings {
     /// The least memory that a node can give: that of the smallest task.
     static let memoryBytesMin: UInt64 = 4 << 20
 
-    func value(of option: String) -> String? { values[option]?.last }
-
     /// Takes what was given on the command line, else what the environment says, else the file.
     init(given: [String: [String]]) throws {
         var values = try DaemonSettings.file(given["config"]?.last)
         let variables = DaemonSettings.environment(ProcessInfo.processInfo.environment)
-        values.merge(variables) { _, new in new }
-        values.merge(given) { _, new in new }
+        for higher in [variables, given] {
+            if JoinTokenSource.options.contains(where: { higher[$0] != nil }) {
+                for option in JoinTokenSource.options { values[option] = nil }
+            }
+            values.merge(higher) { _, new in new }
+        }
         try self.init(values)
     }
 
     init(_ values: [String: [String]]) throws {
         func last(_ option: String) -> String? { values[option]?.last }
-        self.values = values
+        token = try JoinTokenSource(text: last("token"), file: last("token-file"))
         dataDirectory = DaemonOptions.dataDirectory(last("data-dir"))
         name = try DaemonSettings.name(last("name"))
         bind = try DaemonSettings.address(last("bind") ?? "0.0.0.0:7946", option: "--bind")
@@ -283,7 +287,13 @@ extension DaemonSettings {
         guard let text = try? String(contentsOfFile: path, encoding: .utf8) else {
             throw StartFailure("--config \(path): there is no such file, or it can't be read")
         }
-        return try parse(text, path: path)
+        let values = try parse(text, path: path)
+        guard values["token"] == nil || SecretInput.isPrivate(path) else {
+            throw StartFailure(
+                "--config \(path): holds a token, and others can read it; take the token out (a "
+                    + "member needs none), or run: chmod 600 \(path)")
+        }
+        return values
     }
 
     static func parse(_ text: String, path: String) throws -> [String: [String]] {

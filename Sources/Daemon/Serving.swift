@@ -131,14 +131,18 @@ struct Serving: Sendable {
                 + "api=\(api)\(fingerprint)")
     }
 
-    static func printJoinLine(_ driver: NodeDriver, _ configuration: NodeConfiguration) async {
-        guard
+    /// Says how machines are added: with a token at a terminal, and without one in a log.
+    func printJoinLine() async {
+        let command = "To add a machine, run there:\n    daemon join \(advertise)\n"
+        guard isatty(2) != 0,
             case .token(let token, _)? = try? await driver.request(
                 .issueToken(lifetime: .seconds(3_600)))
-        else { return }
-        StandardError.line(
-            "To add a machine within the next hour:\n"
-                + "    daemon join \(configuration.advertise) --token \(token)")
+        else {
+            return StandardError.line(
+                command + "and give it the token that this prints here:\n"
+                    + "    daemon token --data-dir \(settings.dataDirectory)")
+        }
+        StandardError.line(command + "and give it this token, good for an hour:\n    \(token)")
     }
 }
 

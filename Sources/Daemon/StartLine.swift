@@ -7,7 +7,7 @@ struct StartLine: Equatable {
 
     func run() async throws {
         let settings = try DaemonSettings(given: given)
-        let join = seeds.map { Daemon.Join(seeds: $0, token: settings.value(of: "token")) }
+        let join = seeds.map { Daemon.Join(seeds: $0, token: settings.token) }
         try await Daemon.run(settings, joining: join)
     }
 }
@@ -30,7 +30,7 @@ extension StartLine {
                 continue
             }
             let option = String(word.dropFirst(2))
-            guard word.hasPrefix("--"), isJoin || option != "token",
+            guard word.hasPrefix("--"), isJoin || !JoinTokenSource.options.contains(option),
                 DaemonSettings.known.contains(option) || option == "config",
                 DaemonSettings.repeatable.contains(option) || given[option] == nil
             else { return nil }

@@ -36,6 +36,7 @@ import Testing
         "start --token t", "start --name", "start --name --no-tasks", "start --name=n",
         "start --name a --name b", "start --cpus -1", "start --nmae x", "start -- x",
         "start --no-tasks --no-tasks", "join", "join --token t", "help join",
+        "start --token-file f",
     ])
     func `whatever else there is, is the library's`(text: String) {
         #expect(StartLine(plain: text.split(separator: " ").map(String.init)) == nil)

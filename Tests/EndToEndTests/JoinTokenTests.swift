@@ -66,4 +66,64 @@ struct JoinTokenTests {
             try await second.purge()
         }
     }
+
+    /// How a token is given to `daemon join`.
+    enum Way: CaseIterable { case file, argument, joinedArgument }
+
+    @Test(arguments: Way.allCases)
+    func `no log and no running daemon's command line shows a token`(way: Way) async throws {
+        try await TestCluster.run(of: 1) { cluster in
+            let maker = cluster.nodes[0]
+            let secret = try await token(of: maker).output.trimmingCharacters(in: .newlines)
+            let file = cluster.folder.appendingPathComponent("token").path
+            try #require(
+                FileManager.default.createFile(
+                    atPath: file, contents: Data(secret.utf8),
+                    attributes: [.posixPermissions: 0o600]))
+            let words =
+                switch way {
+                case .file: ["--token-file", file]
+                case .argument: ["--token", secret]
+                case .joinedArgument: ["--token=\(secret)"]
+                }
+            let second = TestNode(
+                name: "second", address: LoopbackAddresses.draw(1)[0],
+                dataDirectory: cluster.folder.appendingPathComponent("second"),
+                options: ["--no-tasks"], entrance: [])
+            try await second.start(["join", maker.address] + words)
+            let shown = Leftovers.find(mentioning: second.dataDirectory.path, groups: []).joined()
+            await second.stop()
+            #expect(shown.contains("--token") && !shown.contains("mgp1-"), "\(shown)")
+            let logs = try [maker, second].map {
+                try String(contentsOfFile: $0.dataDirectory.path + ".log", encoding: .utf8)
+            }
+            #expect(logs[0].contains("daemon join \(maker.address)\n"))
+            #expect(!logs.joined().contains("mgp1-"))
+            // A member needs its file no more.
+            try FileManager.default.removeItem(atPath: file)
+            try await second.start(["join", maker.address] + words)
+            await second.stop()
+        }
+    }
+
+    @Test func `at terminals the founder shows a token, and a joiner asks for it unseen`()
+        async throws
+    {
+        let folder = FileManager.default.temporaryDirectory
+            .appendingPathComponent("magpie-test-\(UUID().uuidString.prefix(8))")
+        defer { try? FileManager.default.removeItem(at: folder) }
+        let addresses = LoopbackAddresses.draw(2)
+        let options = addresses.enumerated().map { number, address in
+            ["--no-tasks", "--bind", address, "--data-dir", "\(folder.path)/\(number)"]
+        }
+        try await TestTerminal.runDaemon(["start"] + options[0]) { founder in
+            let secret = try await founder.line(from: "mgp1-")
+            try await TestTerminal.runDaemon(["join", addresses[0]] + options[1]) { joiner in
+                try await eventually("it asks") { joiner.screen.contains("join token: ") }
+                try joiner.type(secret + "\n")
+                _ = try await joiner.line(from: "ready ")
+                #expect(!joiner.screen.contains("mgp1-"))
+            }
+        }
+    }
 }

@@ -1,0 +1,78 @@
+import Foundation
+import Glibc
+
+/// Reads secrets where nobody sees them: not on command lines, nor in the environment.
+package enum SecretInput {
+    /// Why there is no secret; nothing was changed.
+    package struct Failure: Error {
+        /// The subject, the cause, and what to do; nothing of what was read.
+        package let message: String
+
+        init(_ message: String) { self.message = message }
+    }
+
+    /// The longest secret, in bytes.
+    package static let sizeBytesMax = 4_096
+
+    /// Reads the first line of a file or pipe that nobody else can read.
+    ///
+    /// - Throws: When it is open to others, can't be read, or is empty or longer than `sizeBytesMax`.
+    package static func file(_ path: String) throws(Failure) -> String {
+        let subject = "--token-file \(path)"
+        guard let file = fopen(path, "re") else {
+            throw Failure("\(subject): there is no such file, or it can't be read")
+        }
+        defer { fclose(file) }
+        guard isPrivate(path) else {
+            throw Failure("\(subject): others can read it; run: chmod 600 \(path)")
+        }
+        var bytes = [UInt8](repeating: 0, count: sizeBytesMax + 1)
+        let count = Int(fread(&bytes, 1, bytes.count, file))
+        guard ferror(file) == 0 else { throw Failure("\(subject): it can't be read") }
+        guard count <= sizeBytesMax else { throw Failure("\(subject): it is too long for a token") }
+        return try line(String(decoding: bytes[..<count], as: UTF8.self), of: subject)
+    }
+
+    /// Whether a file is there, and for its owner alone.
+    package static func isPrivate(_ path: String) -> Bool {
+        var attributes = stat()
+        return stat(path, &attributes) == 0 && attributes.st_mode & 0o077 == 0
+    }
+
+    /// How the terminal was before it was told to hide what is typed.
+    nonisolated(unsafe) private static var shown = termios()
+
+    /// Asks at the terminal without showing what is typed, or reads a line of the input.
+    ///
+    /// - Throws: When the line is not one word of at most `sizeBytesMax`; the terminal is as it was.
+    package static func input(prompt: String) throws(Failure) -> String {
+        guard isatty(0) != 0 else { return try line(readLine() ?? "", of: "the input") }
+        guard tcgetattr(0, &shown) == 0 else {
+            throw Failure("the terminal can't be told to hide what is typed")
+        }
+        var hidden = shown
+        hidden.c_lflag &= ~tcflag_t(ECHO)
+        // Whoever interrupts wants to see again what is typed.
+        let former = signal(SIGINT) { _ in
+            tcsetattr(0, TCSAFLUSH, &SecretInput.shown)
+            _exit(130)
+        }
+        tcsetattr(0, TCSAFLUSH, &hidden)
+        defer {
+            tcsetattr(0, TCSAFLUSH, &shown)
+            signal(SIGINT, former)
+            FileHandle.standardError.write(Data("\n".utf8))
+        }
+        FileHandle.standardError.write(Data(prompt.utf8))
+        return try line(readLine() ?? "", of: "the terminal")
+    }
+
+    private static func line(_ text: String, of source: String) throws(Failure) -> String {
+        let line = text.split(whereSeparator: \.isNewline).first.map(String.init) ?? ""
+        let token = line.trimmingCharacters(in: .whitespaces)
+        guard !token.isEmpty, token.utf8.count <= sizeBytesMax,
+            !token.contains(where: \.isWhitespace)
+        else { throw Failure("there is no token in \(source)") }
+        return token
+    }
+}
