@@ -217,6 +217,8 @@ package struct Node: Sendable {
         switch event {
         case .received(let bytes, let source, let channel):
             gossip(.received(bytes, from: source, via: channel), at: now, emit: emit)
+        case .streamEnded(let member):
+            gossip(.streamEnded(member), at: now, emit: emit)
         case .persisted(let ticket):
             persisted(ticket, at: now, emit: emit)
         case .persistFailed(let ticket, let reason):

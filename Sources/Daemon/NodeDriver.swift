@@ -155,7 +155,8 @@ final class NodeDriver: @unchecked Sendable {
                 return node?.ask { $0.standing(ofKey: key) }
                     ?? .stranger(key, frameSizeBytesMax: 0)
             },
-            refused: { [self] in count(.streamsRefused($0)) })
+            refused: { [self] in count(.streamsRefused($0)) },
+            ended: { [self] in handle(.streamEnded($0)) })
     }
 
     /// The store tells about writes; from its own thread.

@@ -4,6 +4,8 @@ package import Model
 package enum GossipEvent: Sendable {
     /// Bytes arrived from anybody.
     case received([UInt8], from: PeerAddress, via: Channel)
+    /// A stream with this member has ended, for whatever reason: a hint that its daemon may have, too.
+    case streamEnded(NodeID)
     /// Another part of the node says something to a member.
     case send(payload: [UInt8], to: NodeID, via: Channel)
     /// Join the token's cluster by way of these seeds; ends with `joined`, `joinRefused` or

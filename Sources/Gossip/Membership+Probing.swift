@@ -31,6 +31,18 @@ extension Membership {
         probes.enqueue(node)
     }
 
+    /// Probes a member out of turn when a stream with it has ended.
+    ///
+    /// The kernel closes the streams of a daemon that dies, long before its turn may come. Anybody on the
+    /// way can end a stream, too: so that is a reason to ask, and no suspicion. Not in SWIM.
+    mutating func streamEnded(with node: NodeID, emit: (GossipEffect) -> Void) {
+        // Where packets are lost or processors are short, probes open streams that end and start probes.
+        guard suspects.isEmpty, health.stretch == 1 else { return }
+        guard node != id, table.state(of: node) == .alive, probes.hasRoom, !probes.isProbing(node)
+        else { return }
+        probe(node, because: .streamEnd, emit: emit)
+    }
+
     /// Probes suspects that wait, as many as there is room for.
     mutating func probeWaiting(emit: (GossipEffect) -> Void) {
         while probes.hasRoom, let next = probes.dequeue() {

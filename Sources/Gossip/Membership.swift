@@ -243,6 +243,8 @@ package struct Membership: Sendable {
         switch event {
         case .received(let bytes, let source, let channel):
             receive(bytes, from: source, via: channel, emit: emit)
+        case .streamEnded(let member):
+            streamEnded(with: member, emit: emit)
         case .send(let payload, let peer, let channel):
             if configuration.mutation == .starvesPayloads, !rumours.isEmpty { break }
             transmit(.application(payload[...]), to: peer, via: channel, emit: emit)

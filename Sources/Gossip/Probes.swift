@@ -10,6 +10,8 @@ struct Probe: Hashable, Sendable {
         case round
         /// It is under suspicion.
         case suspicion
+        /// A stream with it has ended.
+        case streamEnd
         /// It is dead, and may have come back; no answer means nothing.
         case reconnection
     }

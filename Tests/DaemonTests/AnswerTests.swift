@@ -47,6 +47,17 @@ struct AnswerTests {
         }
     }
 
+    @Test(arguments: [true, false])
+    func `either end of a stream hears who has gone`(isCallerGone: Bool) async throws {
+        let (here, there) = (try await StreamPeer.open(), try await StreamPeer.open())
+        try await call(there, by: here)
+        let (gone, left) = isCallerGone ? (here, there) : (there, here)
+        await gone.close()
+        var ends = left.ends.makeAsyncIterator()
+        #expect(await ends.next() == gone.id)
+        await left.close()
+    }
+
     @Test func `a seed that was called as anybody is the same by its name`() async throws {
         try await withCall { here, there in
             let other = try await StreamPeer.open()

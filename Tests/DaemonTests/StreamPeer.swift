@@ -13,6 +13,8 @@ struct StreamPeer: Sendable {
     let loop: any EventLoop
     private let arrivals: AsyncStream<(bytes: [UInt8], source: PeerAddress)>
     private let refusals: AsyncStream<StreamRefusal>
+    /// The members with whom streams have ended.
+    let ends: AsyncStream<NodeID>
 
     static let ipv4: [UInt8] = [127, 0, 0, 1]
 
@@ -30,13 +32,15 @@ struct StreamPeer: Sendable {
             loop: loop, identity: try StreamIdentity(seed: seed), limits: limits)
         let (arrivals, feed) = AsyncStream<(bytes: [UInt8], source: PeerAddress)>.makeStream()
         let (refusals, refuse) = AsyncStream<StreamRefusal>.makeStream()
+        let (ends, end) = AsyncStream<NodeID>.makeStream()
         try await transport.open(
             PeerAddress(ip: ip, port: 0),
             hooks: TransportHooks(
                 receive: { bytes, source, _ in feed.yield((bytes, source)) },
-                standing: standing, refused: { refuse.yield($0) }))
+                standing: standing, refused: { refuse.yield($0) }, ended: { end.yield($0) }))
         return StreamPeer(
-            seed: seed, transport: transport, loop: loop, arrivals: arrivals, refusals: refusals)
+            seed: seed, transport: transport, loop: loop, arrivals: arrivals, refusals: refusals,
+            ends: ends)
     }
 
     var id: NodeID { NodeKey(seed: seed).id }

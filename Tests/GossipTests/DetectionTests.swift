@@ -31,6 +31,37 @@ import Testing
         #expect(network.allSee(0..<20))
     }
 
+    @Test(arguments: 1...5 as ClosedRange<UInt64>)
+    func `a death that ends a stream is noticed without waiting for a turn`(seed: UInt64) throws {
+        let network = try network(of: 20, seed: seed)
+        network.kill(19)
+        network.tell(0, .streamEnded(network.id(19)))
+        network.run(for: .milliseconds(5_150))
+        #expect(network.state(of: 19, at: 0) == .dead)
+    }
+
+    @Test func `streams that end cost a living member one probe at a time, and no suspicion`()
+        throws
+    {
+        let network = try network(of: 6, seed: 1)
+        let begin = network.now
+        network.recorded = []
+        for _ in 0..<10 { network.tell(0, .streamEnded(network.id(5))) }
+        #expect(network.recorded?.map(\.to) == [5])
+        network.run(for: .seconds(10))
+        #expect(network.machines.flatMap(\.notes.changes).allSatisfy { $0.at < begin })
+    }
+
+    @Test func `streams that end start no probes while there is trouble`() throws {
+        let network = try network(of: 6, seed: 1)
+        let suspect = network.id(4)
+        network.machines[0].membership?.probeFailed(suspect) { _ in }
+        network.machines[1].membership?.health.wasSuspected()
+        network.recorded = []
+        for number in [0, 1] { network.tell(number, .streamEnded(network.id(5))) }
+        #expect(network.recorded?.isEmpty == true)
+    }
+
     /// Its end moves into the past then, and nobody was late for it.
     @Test func `a suspicion that others confirm late is no standstill`() throws {
         let network = try network(of: 6, seed: 1)

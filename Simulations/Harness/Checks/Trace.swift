@@ -49,6 +49,7 @@ package struct Trace {
     private mutating func mix(_ event: NodeEvent) {
         switch event {
         case .received(let bytes, _, let channel): mix(bytes, UInt64(channel.rawValue))
+        case .streamEnded: mix(20)
         case .persisted(let ticket): mix(ticket.value << 8 | 3)
         case .persistFailed(let ticket, _): mix(ticket.value << 8 | 4)
         case .container(let id, let event):

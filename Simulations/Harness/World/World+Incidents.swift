@@ -158,6 +158,11 @@ extension World {
             victims.append(machines[random.incidents.index(below: machines.count)])
         }
         for victim in victims where victim.pausedUntil <= now && mayBeAbsent(victim) {
+            if let id = victim.node?.ask({ $0.id }) {
+                // Its machine lives, and closes its streams: somebody has had one.
+                let peer = machines[(victim.index + 1) % machines.count]
+                queue.insert(.tell(peer.index, life: peer.life, .streamEnded(id)), at: now)
+            }
             crash(victim)
             restart(victim, after: span(.milliseconds(20), .seconds(12)))
         }

@@ -4,6 +4,8 @@ package import Model
 package enum NodeEvent: Sendable {
     /// Bytes from another node arrived; unverified, from anybody.
     case received([UInt8], from: PeerAddress, via: Channel)
+    /// A stream with this member has ended, for whatever reason: a hint that its daemon may have, too.
+    case streamEnded(NodeID)
     /// Everything in the write that the ticket names is on disk.
     case persisted(PersistTicket)
     /// The write that the ticket names did not happen, nor will it (disk full, I/O error).

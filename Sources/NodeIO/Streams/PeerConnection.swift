@@ -192,7 +192,10 @@ final class PeerConnection: @unchecked Sendable {
     private func opened(_ channel: any NIOCore.Channel) {
         guard case .connecting = state else { return channel.close(promise: nil) }
         state = .open(channel)
-        channel.closeFuture.assumeIsolated().whenComplete { [self] _ in end() }
+        channel.closeFuture.assumeIsolated().whenComplete { [self] _ in
+            end()
+            if let key { hooks.end(under: key) }
+        }
         let frames = waiting
         waiting = []
         waitingSizeBytes = 0

@@ -102,6 +102,9 @@ final class StreamListener: @unchecked Sendable {
             if let refusal, connections[id] != nil { hooks.refused(refusal) }
             return
         }
+        connections[id]?.channel.closeFuture.assumeIsolated().whenComplete { [self] _ in
+            hooks.end(under: key)
+        }
         ofKey[key, default: []].append(id)
         if let own = ofKey[key], own.count > limits.incomingOfOneMax {
             close(own[0], for: .tooManyConnections)
