@@ -14,6 +14,8 @@ package enum SecretInput {
     /// The longest secret, in bytes.
     package static let sizeBytesMax = 4_096
 
+    private static let remedy = "give the token alone, as one word on the first line"
+
     /// Reads the first line of a file or pipe that nobody else can read.
     ///
     /// - Throws: When it is open to others, can't be read, or is empty or longer than `sizeBytesMax`.
@@ -29,7 +31,9 @@ package enum SecretInput {
         var bytes = [UInt8](repeating: 0, count: sizeBytesMax + 1)
         let count = Int(fread(&bytes, 1, bytes.count, file))
         guard ferror(file) == 0 else { throw Failure("\(subject): it can't be read") }
-        guard count <= sizeBytesMax else { throw Failure("\(subject): it is too long for a token") }
+        guard count <= sizeBytesMax else {
+            throw Failure("\(subject): it is too long for a token; \(remedy)")
+        }
         return try line(String(decoding: bytes[..<count], as: UTF8.self), of: subject)
     }
 
@@ -72,7 +76,7 @@ package enum SecretInput {
         let token = line.trimmingCharacters(in: .whitespaces)
         guard !token.isEmpty, token.utf8.count <= sizeBytesMax,
             !token.contains(where: \.isWhitespace)
-        else { throw Failure("there is no token in \(source)") }
+        else { throw Failure("there is no token in \(source); \(remedy)") }
         return token
     }
 }

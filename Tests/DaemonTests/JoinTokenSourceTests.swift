@@ -29,6 +29,17 @@ import Testing
         #expect(throws: StartFailure.self) { try JoinTokenSource.file(path).read() }
     }
 
+    @Test(arguments: ["", "token: secret", String(repeating: "secret", count: 1_000)])
+    func `what is no token is refused with a remedy, and not shown`(text: String) throws {
+        defer { unlink(path) }
+        try write(text)
+        let failure = try #require(throws: StartFailure.self) {
+            try JoinTokenSource.file(path).read()
+        }
+        #expect(failure.message.contains("give the token alone"))
+        #expect(!failure.message.contains("secret"))
+    }
+
     @Test(arguments: ["token-file", "config"])
     func `a token in a file that others can read is refused`(option: String) throws {
         defer { unlink(path) }
