@@ -23,7 +23,7 @@ func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String
 }
 
 /// Has each start read kilobytes of relocations instead of megabytes, where the C library's loader can.
-let packedRelocations = __GLIBC_MINOR__ >= 36 ? ["-Xlinker", "-zpack-relative-relocs"] : []
+let packedRelocations = ["-Xlinker", "-zpack-relative-relocs"].filter { _ in __GLIBC_MINOR__ >= 36 }
 
 /// Links a program with Swift's libraries in it: it runs where there are none, starts sooner, and is
 /// quicker by a tenth or more.

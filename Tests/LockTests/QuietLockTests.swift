@@ -100,4 +100,31 @@ import Testing
             #expect(leader(of: bench) == first)
         }
     }
+
+    @Test func `newcomers' first sessions share appends, and claims wait for none`() {
+        let bench = bench(5)
+        let follower = leader(of: bench) == 5 ? 4 : 5
+        let newcomers = 6...11
+        bench.opensSessions = false
+        for number in newcomers { bench.add(number) }
+        bench.run(for: .seconds(5))
+        // All requests reach the leader before the first append is answered.
+        bench.syncTime = .milliseconds(20)
+        var appends: [Int] = []
+        bench.filter = { wire, message in
+            if wire.to == follower, case .raft(let raft) = message,
+                case .append(_, _, let entries, _, _, _) = raft.content, !entries.isEmpty
+            {
+                appends.append(entries.count)
+            }
+            return message
+        }
+        for number in newcomers { bench.openSession(number) }
+        bench.run(for: .seconds(1))
+        #expect(appends == [1, 5])
+        appends = []
+        for number in newcomers { bench.acquire(number, [number]) }
+        bench.run(for: .seconds(1))
+        #expect(appends == [1, 1, 1, 1, 1, 1])
+    }
 }
