@@ -123,7 +123,7 @@ extension Validation {
         let e = exponential(1)
         var watch = Detection(
             count: size, stretch: mutation == .probesLate ? 2 : 1, seed: 91)
-        let samples = (0..<(scale == .small ? 60 : 1_500)).compactMap { _ in watch.periods() }
+        let samples = (0..<(scale == .small ? 200 : 1_500)).compactMap { _ in watch.periods() }
         return [
             ValidationRow(
                 "periods, n = \(size)", published: e / (e - 1),
