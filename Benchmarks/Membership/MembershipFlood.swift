@@ -38,6 +38,8 @@ struct MembershipFlood {
                         }
                     }
                 }
+                // A signature whose scalar is too large is refused at a glance (RFC 8032, section 5.1.7).
+                bytes[bytes.count - 1] &= 0x0F
                 let result = withUnsafePointer(to: &target) { address in
                     address.withMemoryRebound(to: sockaddr.self, capacity: 1) { address in
                         sendto(

@@ -211,7 +211,7 @@ struct MembershipTrial {
         }
     }
 
-    /// Datagrams that only a signature tells from a member's, ten thousand in a second.
+    /// Datagrams that only keys tell from a member's, ten thousand in a second.
     private mutating func flood() async throws {
         let flooded = victim
         guard let header = try await cluster.header(ofPacketsFrom: 1) else { return }
@@ -224,6 +224,7 @@ struct MembershipTrial {
         figures["flood_packets_per_s"] = Double(sent) / seconds
         figures["flood_cpu_percent"] =
             (after.processorSeconds - before.processorSeconds) / seconds * 100
+        figures["flood_overflows"] = after.overflows - before.overflows
         figures["flood_rss_mib"] = after.residentSizeMiB
         try await Task.sleep(for: .seconds(10))
         count("flood_false", since: begin)

@@ -89,6 +89,7 @@ struct WatchedProcess: Sendable {
             (pages ?? 0) * Double(sysconf(Int32(_SC_PAGESIZE))) / Double(1 << 20)
         usage.packets = counter("net/snmp", "Ip:", "OutRequests")
         usage.datagrams = counter("net/snmp", "Udp:", "OutDatagrams")
+        usage.overflows = counter("net/snmp", "Udp:", "RcvbufErrors")
         usage.bytes = counter("net/netstat", "IpExt:", "OutOctets")
         return usage
     }
@@ -99,6 +100,8 @@ struct WatchedProcess: Sendable {
         var packets = 0.0
         var datagrams = 0.0
         var bytes = 0.0
+        /// Datagrams that were lost because the socket was full.
+        var overflows = 0.0
     }
 
     private func text(_ file: String) -> String {

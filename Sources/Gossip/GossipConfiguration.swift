@@ -85,6 +85,10 @@ package struct GossipConfiguration: Hashable, Sendable {
     package static let streamPayloadSizeBytesMax = Channel.frameSizeBytesMax - 1_024
     /// How many packets of one source address are verified in a second.
     package static let packetsPerSecondMax = 4_000
+    /// How many datagrams with a wrong veil have their signature verified in a second, from all sources.
+    ///
+    /// They are forged, unless one end has renewed its key; a probe by stream finds that out, too.
+    package static let wrongVeilsPerSecondMax = 256
     /// How many source addresses are told apart; the others share.
     package static let sourcesMax = 4_096
     /// How many joiners are answered in a second.

@@ -43,6 +43,11 @@ extension Membership {
         let isFresh = lives[envelope.sender]?.admits(
             envelope.boot, envelope.counter, via: packet.channel, at: now)
         guard isFresh ?? true else { return emit(.dropped(reason: "replay")) }
+        // A veil is far cheaper to check than a signature, and no stranger can make one.
+        let payload = unveiled(envelope, of: sender, via: packet.channel)
+        guard payload != nil || wrongVeils.admits(at: now) else {
+            return emit(.dropped(reason: "wrong veil"))
+        }
         let isGenuine = Envelope.isGenuine(
             packet.bytes, by: sender, to: id, via: packet.channel, scheme: scheme)
         guard isGenuine else {
@@ -54,9 +59,7 @@ extension Membership {
             }
             return
         }
-        guard let payload = unveiled(envelope, of: sender, via: packet.channel) else {
-            return receiveUnreadable(envelope, emit: emit)
-        }
+        guard let payload else { return receiveUnreadable(envelope, emit: emit) }
         guard let message = try? GossipMessage(decoding: payload) else {
             isDeaf = configuration.mutation == .stopsAtMalformed
             return emit(.dropped(reason: "malformed"))
@@ -74,7 +77,7 @@ extension Membership {
         take(message, from: envelope.sender, packet, emit: emit)
     }
 
-    /// What a genuine packet says; datagrams are veiled.
+    /// What a packet says, if it is genuine; datagrams are veiled.
     private mutating func unveiled(
         _ envelope: Envelope, of sender: PublicKey, via channel: Channel
     ) -> ArraySlice<UInt8>? {

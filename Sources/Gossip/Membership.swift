@@ -71,6 +71,7 @@ package struct Membership: Sendable {
     /// Whether nothing is received any more: a mutation alone makes it so.
     var isDeaf = false
     var refutations: RateLimit
+    var wrongVeils: RateLimit
     /// Who has told this node last of an accusation that is out of date, and hears in the next packet what
     /// this node has said since.
     var unaware: NodeID?
@@ -151,6 +152,7 @@ package struct Membership: Sendable {
         wallSample = (wallTime, now)
         datagramLimiter = SourceLimiter(at: now)
         streamLimiter = SourceLimiter(at: now)
+        wrongVeils = RateLimit(perSecond: GossipConfiguration.wrongVeilsPerSecondMax, at: now)
         refutations = RateLimit(perSecond: GossipConfiguration.refutationsPerSecondMax, at: now)
         strangers = RateLimit(perSecond: GossipConfiguration.strangersPerSecondMax, at: now)
         questions = RateLimit(perSecond: GossipConfiguration.questionsPerSecondMax, at: now)

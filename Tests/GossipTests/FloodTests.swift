@@ -47,6 +47,30 @@ import Testing
         #expect(network.deaths(of: 0..<3, seenBy: 0..<3, since: begin) == 0)
     }
 
+    @Test(arguments: [0, 1, 10_000])
+    func `forged datagrams cost so many signatures in a second, and keep no member out`(excess: Int)
+        throws
+    {
+        let scheme = CountingSignatures()
+        let network = VirtualNetwork(seed: 2, count: 3, scheme: scheme)
+        try network.form()
+        let boot = try #require(network.machines[1].membership?.boot)
+        var forged = network.packet(
+            garbage, by: network.machines[1].key, boot: boot, counter: 1 << 40, to: 0,
+            via: .datagram)
+        // The last byte of the veil's tag.
+        forged[forged.count - Signature.sizeBytes - 1] ^= 1
+        let before = scheme.verified
+        for number in 0..<(GossipConfiguration.wrongVeilsPerSecondMax + excess) {
+            let source = PeerAddress(ip: [192, 168, 0, UInt8(number % 16)], port: 9)
+            network.tell(0, .received(forged, from: source, via: .datagram))
+        }
+        #expect(scheme.verified - before == GossipConfiguration.wrongVeilsPerSecondMax)
+        #expect(network.machines[0].notes.dropped["wrong veil", default: 0] == excess)
+        network.speak(as: 1, boot: boot, to: 0, .application([42]))
+        #expect(network.machines[0].notes.delivered.map(\.payload) == [[42]])
+    }
+
     /// A formed cluster whose last machine is silent, its key stolen; and that machine's boot ID.
     private func clusterWithThief(
         seed: UInt64, count: Int
