@@ -22,10 +22,12 @@ struct LocalHealth: Hashable, Sendable {
 
     /// A probe was not answered in any way.
     ///
-    /// Helpers that say nothing at all are a sign that this node's own link is bad; helpers that
-    /// did not reach the target either are not.
+    /// Helpers that say nothing at all are a sign that this node's own link is bad. When all of them
+    /// say that they did not reach the target either, it is as good as an answer shows it to be; in
+    /// Lifeguard that counts for nothing (`Docs/Decisions/0036`).
     mutating func probeFailed(nacksExpected: Int, nacks: Int) {
-        degrade(by: nacksExpected == 0 ? 1 : max(nacksExpected - nacks, 0))
+        guard nacksExpected > 0 else { return degrade(by: 1) }
+        if nacks < nacksExpected { degrade(by: nacksExpected - nacks) } else { improve() }
     }
 
     /// Others suspect this node: it must have been slow.

@@ -50,6 +50,20 @@ extension Membership {
     mutating func checkRelays(emit: (GossipEffect) -> Void) {
         for relay in relays.expire(at: now) {
             transmit(.nack(number: relay.number), to: relay.origin, via: .datagram, emit: emit)
+            confirmDeath(of: relay.target, to: relay.origin, emit: emit)
         }
+    }
+
+    /// Shows this node's accusation of a dead member to one that still probes it.
+    ///
+    /// Rumours miss a member now and then. Short of one confirmation, it would wait three times as long
+    /// as all others.
+    private mutating func confirmDeath(
+        of node: NodeID, to origin: NodeID, emit: (GossipEffect) -> Void
+    ) {
+        guard table.state(of: node) == .dead, let accusation = table[node]?.accusation else {
+            return
+        }
+        transmit(.rumours([.suspect(accusation)]), to: origin, via: .datagram, emit: emit)
     }
 }

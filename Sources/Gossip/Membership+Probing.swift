@@ -6,7 +6,7 @@ extension Membership {
     mutating func beginRound(emit: (GossipEffect) -> Void) {
         schedule.probe = now + configuration.probeInterval * health.stretch
         askRival(emit: emit)
-        guard probes.hasRoom, let target = nextInRound() else { return }
+        guard let target = nextInRound() else { return }
         probe(target, because: .round, emit: emit)
         // A damaged disk may have lost this node's own admission, and no fingerprint shows that.
         if ring?[id] == nil, shutOut == nil { ask(target, for: id, emit: emit) }
@@ -76,7 +76,8 @@ extension Membership {
         if channel == .stream, lives[node]?.boot == nil || table.state(of: node) != .alive {
             introduce(to: node, withAdmissions: true, emit: emit)
         }
-        let (news, rider) = load(for: node)
+        var (news, rider) = load(for: node)
+        if news.isEmpty, probes[number]?.reason == .round { news = drawReminders() }
         transmit(
             .ping(number: number, view: fingerprint, news, rider: rider), to: node, via: channel,
             emit: emit)

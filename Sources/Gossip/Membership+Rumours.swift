@@ -45,6 +45,21 @@ extension Membership {
         return news + rumours.take(sizeBytesMax: left, tellingsMax: tellingsMax)
     }
 
+    /// This node's accusations of some members that died lately, for a probe that has no news.
+    ///
+    /// Fingerprints do not show who has missed a death. Its own probes do, but only within two rounds
+    /// (SWIM §4.3): half an hour among a thousand. Source: `Docs/Decisions/0036`.
+    mutating func drawReminders() -> [Rumour] {
+        let twoRounds = configuration.probeInterval * (2 * livingCount)
+        let lately = table.dead.compactMap { node in
+            table[node].flatMap { now - $0.stateSince < twoRounds ? $0.accusation : nil }
+        }
+        return lately.shuffled(using: &random).prefix(Membership.remindersMax).map(Rumour.suspect)
+    }
+
+    /// How many reminders one probe carries at most; they fit a datagram beside any rider.
+    static let remindersMax = 8
+
     /// Tells waiting rumours to a few members.
     mutating func tellRumours(emit: (GossipEffect) -> Void) {
         let listeners = drawListeners()

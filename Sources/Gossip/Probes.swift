@@ -32,6 +32,7 @@ struct Probe: Hashable, Sendable {
     /// Helpers that have not said yet that they had no answer either.
     var silentHelpers: [NodeID] = []
 
+    var isOutOfTurn: Bool { reason == .suspicion || reason == .streamEnd }
     var nacks: Int { nacksExpected - silentHelpers.count }
 
     /// When it next wants attention.
@@ -48,7 +49,10 @@ struct Probes: Sendable {
     /// Suspects that wait for a probe out of turn, each once.
     private(set) var waiting: [NodeID] = []
 
-    /// How many probes are under way at most, reconnections not counted.
+    /// How many probes out of turn are under way at most.
+    ///
+    /// The round's probe and reconnections go by the clock, and are not counted: however many suspects
+    /// there are, the other members are looked after.
     static let activeMax = 16
     /// How many members wait at most; more than a cluster has.
     static let waitingMax = KeyRing.membersMax
@@ -67,7 +71,7 @@ struct Probes: Sendable {
         precondition(!targets.contains(probe.target), "a member is probed once at a time")
         active[probe.number] = probe
         targets.insert(probe.target)
-        if probe.reason != .reconnection { counted += 1 }
+        if probe.isOutOfTurn { counted += 1 }
     }
 
     /// Notes that helpers were asked.
@@ -92,7 +96,7 @@ struct Probes: Sendable {
     mutating func end(_ number: UInt64) -> Probe? {
         guard let probe = active.removeValue(forKey: number) else { return nil }
         targets.remove(probe.target)
-        if probe.reason != .reconnection { counted -= 1 }
+        if probe.isOutOfTurn { counted -= 1 }
         return probe
     }
 

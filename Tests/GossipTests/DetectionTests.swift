@@ -52,6 +52,14 @@ import Testing
         #expect(network.machines.flatMap(\.notes.changes).allSatisfy { $0.at < begin })
     }
 
+    @Test(arguments: [Probes.activeMax, Probes.activeMax + 1])
+    func `streams that end together start so many probes and not one more`(count: Int) throws {
+        let network = try network(of: 20, seed: 1)
+        network.recorded = []
+        for number in 1...count { network.tell(0, .streamEnded(network.id(number))) }
+        #expect(network.recorded?.map(\.to) == Array(1...Probes.activeMax))
+    }
+
     @Test func `streams that end start no probes while there is trouble`() throws {
         let network = try network(of: 6, seed: 1)
         let suspect = network.id(4)

@@ -227,6 +227,8 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         health.wasSuspected()
         #expect(health.score == 3)
         #expect(health.stretch == 4)
+        health.probeFailed(nacksExpected: 3, nacks: 3)
+        #expect(health.score == 2)
         var still = LocalHealth(scoreMax: 8)
         still.stoodStill(forIntervals: 2.5)
         #expect(still.score == 3)
@@ -270,13 +272,14 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
             helpAt: .zero + .milliseconds(Int64(number)), endsAt: .zero + .seconds(1))
     }
 
-    @Test func `so many probes are under way, and reconnections besides`() {
+    @Test func `so many probes are under way out of turn, and those by the clock besides`() {
         var probes = Probes()
-        for number in 1..<Probes.activeMax { probes.begin(probe(number)) }
+        for number in 1..<Probes.activeMax { probes.begin(probe(number, .suspicion)) }
         #expect(probes.hasRoom)
+        probes.begin(probe(499, .round))
         probes.begin(probe(500, .reconnection))
         #expect(probes.hasRoom)
-        probes.begin(probe(Probes.activeMax))
+        probes.begin(probe(Probes.activeMax, .streamEnd))
         #expect(!probes.hasRoom)
         probes.end(1)
         #expect(probes.hasRoom)

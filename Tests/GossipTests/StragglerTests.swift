@@ -1,0 +1,81 @@
+import Model
+import Testing
+
+@testable import Gossip
+
+/// The last member notices a death soon after the others, whatever it has missed; profile `lan`.
+@Suite struct StragglerTests {
+    /// Lets the last members die, and waits until the first one has noticed.
+    private func network(of count: Int, dead: Int) throws -> VirtualNetwork {
+        let network = VirtualNetwork(seed: 1, count: count)
+        try network.form()
+        for number in (count - dead)..<count { network.kill(number) }
+        network.run(for: .seconds(60)) { network.machines[0].membership?.table.dead.count == dead }
+        return network
+    }
+
+    /// With these seeds rumours bring one member one confirmation of two, which is worth 7.6 s.
+    @Test(arguments: [(540, 0), (18, 0.1), (88, 0.1)] as [(UInt64, Double)])
+    func `who has missed a confirmation gets it from its helpers`(seed: UInt64, loss: Double) throws
+    {
+        let network = VirtualNetwork(seed: seed, count: 20)
+        try network.form(settling: .seconds(4))
+        network.datagramLoss = loss
+        network.kill(19)
+        network.run(for: .seconds(20)) {
+            (0..<19).contains { network.state(of: 19, at: $0) == .dead }
+        }
+        network.run(for: .milliseconds(1_500))
+        #expect((0..<19).allSatisfy { network.state(of: 19, at: $0) == .dead })
+    }
+
+    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    func `who has missed all rumours of a death does not wait for its round`(seed: UInt64) throws {
+        let network = VirtualNetwork(seed: seed, count: 60)
+        try network.form()
+        network.kill(59)
+        network.tell(0, .streamEnded(network.id(59)))
+        network.isOpen = { _, to, _ in to != 7 }
+        network.freeze(7)
+        network.run(for: .seconds(4))
+        network.isOpen = { _, _, _ in true }
+        network.thaw(7)
+        try #require(network.state(of: 59, at: 7) == .alive)
+        network.run(for: .seconds(14))
+        #expect(network.state(of: 59, at: 7) == .dead)
+    }
+
+    @Test(arguments: 1...4 as ClosedRange<UInt64>)
+    func `more deaths than probes have room for are noticed within 25 seconds`(seed: UInt64) throws
+    {
+        let network = VirtualNetwork(seed: seed, count: 40)
+        try network.form()
+        let begin = network.now
+        network.isOpen = { from, to, _ in (from < 20) == (to < 20) }
+        network.run(for: .seconds(25))
+        for (near, far) in [(0..<20, 20..<40), (20..<40, 0..<20)] {
+            #expect(network.deaths(of: far, seenBy: near, since: begin) == 400)
+            #expect(network.deaths(of: near, seenBy: near, since: begin) == 0)
+        }
+    }
+
+    @Test(arguments: [Membership.remindersMax, Membership.remindersMax + 1])
+    func `a probe carries so many reminders, which fit its datagram`(dead: Int) throws {
+        let network = try network(of: 20, dead: dead)
+        var membership = try #require(network.machines[0].membership)
+        let reminders = membership.drawReminders()
+        #expect(reminders.count == Membership.remindersMax)
+        let longest = network.accusation(of: 19, incarnation: .max, by: 0).encoded.count
+        #expect(
+            reminders.count * longest + GossipMessage.riderSizeBytesMax
+                < Membership.newsSizeBytesMax)
+    }
+
+    @Test func `reminders end after two rounds`() throws {
+        let network = try network(of: 6, dead: 1)
+        network.run(for: .seconds(9))
+        #expect(network.machines[0].membership?.drawReminders().count == 1)
+        network.run(for: .seconds(2))
+        #expect(network.machines[0].membership?.drawReminders().count == 0)
+    }
+}
