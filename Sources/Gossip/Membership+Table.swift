@@ -12,8 +12,10 @@ extension Membership {
         }
         let former = table.put(member)
         fingerprint ^= (former?.fingerprint ?? 0) ^ member.fingerprint
-        guard former == nil, member.id != id else { return }
-        // Newcomers take their turn at a random place of the round (SWIM §4.3).
+        guard member.id != id, member.state.isProbed, former?.state.isProbed != true,
+            former == nil || !probeRing.contains(member.id)
+        else { return }
+        // Newcomers, and those who come back, take their turn at a random place of the round (SWIM §4.3).
         let place = Int(random.next() % UInt64(probeRing.count + 1))
         probeRing.insert(member.id, at: place)
     }

@@ -72,4 +72,19 @@ import Testing
         #expect(network.allSee(rest))
         for number in rest { #expect(network.state(of: 1, at: number) == .left) }
     }
+
+    /// The rounds that run were drawn without it.
+    @Test(arguments: 1...6 as ClosedRange<UInt64>)
+    func `who has come back and fails again is missed as soon as anybody`(seed: UInt64) throws {
+        let network = VirtualNetwork(seed: seed, count: 20)
+        try network.form()
+        network.isOpen = { _, to, _ in to != 19 }
+        network.run(for: .seconds(22))
+        network.isOpen = { _, _, _ in true }
+        network.run(for: .seconds(2))
+        try #require(network.allSee(0..<20))
+        network.kill(19)
+        network.run(for: .seconds(10))
+        #expect((0..<19).allSatisfy { network.state(of: 19, at: $0) == .dead })
+    }
 }
