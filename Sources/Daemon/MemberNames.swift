@@ -3,19 +3,25 @@ import Model
 
 /// What the daemon's log calls the members.
 struct MemberNames {
-    private let members: [(id: NodeID, name: String)]
+    private var names: [NodeID: String] = [:]
+    /// How many members have each name.
+    private var counts: [String: Int] = [:]
 
-    init(_ members: [(id: NodeID, name: String)]) { self.members = members }
+    init(_ members: [(id: NodeID, name: String)]) {
+        for (id, name) in members {
+            names[id] = name
+            counts[name, default: 0] += 1
+        }
+    }
 
     /// A member's name, with its ID when others have that name too.
     ///
     /// The ID alone stands for a member that is not known, and for a name that would tear the line
     /// apart: others choose it.
     subscript(_ id: NodeID) -> String {
-        guard let name = members.first(where: { $0.id == id })?.name, !name.isEmpty,
+        guard let name = names[id], !name.isEmpty,
             !DaemonSettings.isUnprintable(name)
         else { return "\(id)" }
-        let isShared = members.contains { $0.name == name && $0.id != id }
-        return isShared ? "\(name) (\(id))" : name
+        return counts[name] == 1 ? name : "\(name) (\(id))"
     }
 }
