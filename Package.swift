@@ -241,7 +241,7 @@ let package = Package(
         tests(
             "EndToEndTests",
             [
-                "Model", "ControlAPI", "Runner",
+                "Model", "Gossip", "GossipTests", "NodeIO", "ControlAPI", "Runner",
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "Subprocess", package: "swift-subprocess"),
                 .product(name: "SystemPackage", package: "swift-system"),

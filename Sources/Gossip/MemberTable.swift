@@ -34,7 +34,9 @@ struct MemberTable: Sendable {
 
     /// Those in such a state, in order of their IDs.
     func nodes(where isWanted: (MembershipState) -> Bool) -> [NodeID] {
-        members.values.compactMap { isWanted($0.value.state) ? $0.value.id : nil }
+        var nodes: [NodeID] = []
+        members.forEach { if isWanted($0.value.state) { nodes.append($0.value.id) } }
+        return nodes
     }
 
     /// The member before which so many others come; 0 ..< `count`.

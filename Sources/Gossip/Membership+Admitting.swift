@@ -167,7 +167,7 @@ extension Membership {
     /// Tells those that were let in here a moment ago what is news since.
     mutating func tellGuests(emit: (GossipEffect) -> Void) {
         for (guest, news) in newcomers.takeNews(at: now) {
-            for page in Membership.pages(of: news) {
+            for page in Membership.pages(of: news.map { [$0] }) {
                 transmit(.rumours(page), to: guest, via: .stream, emit: emit)
             }
         }

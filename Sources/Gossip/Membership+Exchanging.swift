@@ -20,9 +20,9 @@ extension Membership {
     }
 
     /// By how much longer a node waits between exchanges than in a small cluster: a view grows with the
-    /// members, and what it costs a node should not.
+    /// members, those who are gone included, and what it costs a node should not.
     var exchangeScale: Double {
-        max(1, Double(livingCount) / Double(GossipConfiguration.smallMembersMax))
+        max(1, Double(table.count) / Double(GossipConfiguration.smallMembersMax))
     }
 
     /// Sends the whole view to a member, in as many frames as it takes.
@@ -39,31 +39,52 @@ extension Membership {
 
     /// Every admission, what every member says of itself, and why this node suspects some of them;
     /// in pages of bounded size, of which none hangs on a later one.
+    ///
+    /// Those who have left come last, each with all that is known of it on one page
+    /// (`Docs/Decisions/0038`).
     func viewPages(beginningWith first: [Admission]) -> [[Rumour]] {
         let sent = Set(first.map(\.nodeKey.id))
-        var view = first.map(Rumour.admission)
-        view += (ring?.amendments ?? []).map(Rumour.amendment)
-        view += (ring?.admissions ?? []).filter { !sent.contains($0.nodeKey.id) }
-            .map(Rumour.admission)
-        for member in table.all where isShown(member.id) {
-            view.append(.alive(member.alive))
-            if let leave = member.leave { view.append(.leave(leave)) }
-            if let accusation = member.accusation { view.append(.suspect(accusation)) }
-        }
+        let admitted = (ring?.admissions ?? []).map { (node: $0.nodeKey.id, admission: $0) }
+            .filter { !sent.contains($0.node) }
+        let past = past(among: admitted)
+        var view = first.map { [Rumour.admission($0)] }
+        view += (ring?.amendments ?? []).map { [.amendment($0)] }
+        view += admitted.filter { !past.contains($0.node) }.map { [.admission($0.admission)] }
+        table.forEach { if !past.contains($0.id) { view.append(statements(about: $0.id)) } }
+        view += admitted.filter { past.contains($0.node) }
+            .map { [.admission($0.admission)] + statements(about: $0.node) }
         return Membership.pages(of: view)
     }
 
-    /// Splits rumours so that each page has room in a frame.
-    static func pages(of rumours: some Sequence<Rumour>) -> [[Rumour]] {
+    /// Those who have left, as have all whose admissions hang on theirs.
+    private func past(among admitted: [(node: NodeID, admission: Admission)]) -> Set<NodeID> {
+        var past = Set(admitted.map(\.node).filter { table.state(of: $0) == .left })
+        for (node, admission) in admitted.reversed() where !past.contains(node) {
+            past.remove(admission.admitter)
+            past.remove(admission.invitation.inviter)
+        }
+        return past
+    }
+
+    private func statements(about node: NodeID) -> [Rumour] {
+        guard let member = table[node], isShown(node) else { return [] }
+        var statements = [Rumour.alive(member.alive)]
+        if let leave = member.leave { statements.append(.leave(leave)) }
+        if let accusation = member.accusation { statements.append(.suspect(accusation)) }
+        return statements
+    }
+
+    /// Splits rumours so that each page has room in a frame; those of one group stay together.
+    static func pages(of groups: [[Rumour]]) -> [[Rumour]] {
         var pages: [[Rumour]] = [[]]
         var sizeBytes = 0
-        for rumour in rumours {
-            let size = rumour.encoded.count
+        for group in groups {
+            let size = group.reduce(0) { $0 + $1.encoded.count }
             if sizeBytes + size > GossipConfiguration.viewPageSizeBytesMax {
                 pages.append([])
                 sizeBytes = 0
             }
-            pages[pages.count - 1].append(rumour)
+            pages[pages.count - 1] += group
             sizeBytes += size
         }
         return pages

@@ -15,6 +15,9 @@ extension Membership {
         voters = Set(rows.voters)
         for record in rows.tokens.prefix(TokenBook.tokensMax) { tokens.put(record) }
         let leaves = Dictionary(rows.leaves.map { ($0.subject, $0) }) { first, _ in first }
+        let stayingCount = rows.members.count { alive in
+            leaves[alive.subject].map { $0.incarnation < alive.incarnation } ?? true
+        }
         for alive in rows.members {
             if alive.subject == id {
                 own.incarnation = alive.incarnation < .max ? alive.incarnation + 1 : .max
@@ -35,7 +38,7 @@ extension Membership {
                 member.state = .left
             } else {
                 member.leave = nil
-                member.suspicion = suspicion(by: id, amongst: rows.members.count)
+                member.suspicion = suspicion(by: id, amongst: stayingCount)
                 probes.enqueue(member.id)
             }
             place(member)

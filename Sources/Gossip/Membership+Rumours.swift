@@ -108,12 +108,15 @@ extension Membership {
         let admissions = news.compactMap { rumour in
             if case .admission(let admission) = rumour { admission } else { nil }
         }
-        guard admissions.isEmpty || hear(admissions, emit: emit) else { return }
+        var goodbyes: [NodeID: LeaveStatement] = [:]
+        for case .leave(let leave) in news { goodbyes[leave.subject] = leave }
+        guard admissions.isEmpty || hear(admissions, goodbyes, emit: emit) else { return }
         for rumour in news {
             let isGenuine =
                 switch rumour {
                 case .admission, .amendment: true
-                case .alive(let alive): heard(alive, from: sender, emit: emit)
+                case .alive(let alive):
+                    heard(alive, goodbye: goodbyes[alive.subject], from: sender, emit: emit)
                 case .leave(let leave): heard(leave, emit: emit)
                 case .suspect(let suspect): heardSuspicion(suspect, from: sender, emit: emit)
                 }
@@ -141,20 +144,24 @@ extension Membership {
     }
 
     private mutating func hear(
-        _ admissions: [Admission], emit: (GossipEffect) -> Void
+        _ admissions: [Admission], _ goodbyes: [NodeID: LeaveStatement],
+        emit: (GossipEffect) -> Void
     ) -> Bool {
         guard let (added, isForged) = ring?.add(contentsOf: admissions) else { return false }
         for admission in added {
             emit(.persist([MembershipRows.admission(admission)]))
-            spread(.admission(admission))
+            if goodbyes[admission.nodeKey.id] == nil { spread(.admission(admission)) }
         }
         if isForged { emit(.dropped(reason: "forged statement")) }
         return !isForged
     }
 
     /// A member says that it is there; returns whether that is genuine, or of no interest.
+    ///
+    /// A goodbye that came with it is taken in the same step: who has left is not alive in between.
     private mutating func heard(
-        _ alive: AliveStatement, from sender: NodeID?, emit: (GossipEffect) -> Void
+        _ alive: AliveStatement, goodbye: LeaveStatement?, from sender: NodeID?,
+        emit: (GossipEffect) -> Void
     ) -> Bool {
         guard let ring else { return true }
         if alive.subject == id { return heardOfSelf(alive, emit: emit) }
@@ -184,7 +191,15 @@ extension Membership {
             return true
         }
         if isContested(alive, emit: emit) { return true }
-        takeIn(alive, metadata, emit: emit)
+        if let goodbye,
+            goodbye.incarnation >= max(alive.incarnation, known?.leave?.incarnation ?? 0),
+            ring.verify(
+                goodbye.signature, of: goodbye.statement(in: ring.cluster), by: alive.subject)
+        {
+            takeIn(alive, metadata, goodbye: goodbye, emit: emit)
+        } else {
+            takeIn(alive, metadata, emit: emit)
+        }
         return true
     }
 
@@ -198,7 +213,8 @@ extension Membership {
 
     /// Puts a member's genuine word into the table, and tells.
     private mutating func takeIn(
-        _ alive: AliveStatement, _ metadata: NodeMetadata, emit: (GossipEffect) -> Void
+        _ alive: AliveStatement, _ metadata: NodeMetadata, goodbye: LeaveStatement? = nil,
+        emit: (GossipEffect) -> Void
     ) {
         let known = table[alive.subject]
         if let known, lives[known.id]?.source == nil, lives[known.id]?.boot == known.alive.boot {
@@ -206,7 +222,8 @@ extension Membership {
             lives[known.id]?.source = known.alive.address
         }
         var member = Member(
-            alive: alive, metadata: metadata, state: .alive, stateSince: now, leave: known?.leave)
+            alive: alive, metadata: metadata, state: .alive, stateSince: now,
+            leave: goodbye ?? known?.leave)
         if member.hasLeft {
             member.state = .left
         } else {
@@ -214,13 +231,17 @@ extension Membership {
         }
         if let known {
             member.inherit(from: known)
-        } else {
+        } else if goodbye == nil {
             newcomers.came(member.id, until: now + newcomerTime, at: now)
         }
         place(member)
-        emit(.persist([MembershipRows.member(alive)]))
+        var rows = [MembershipRows.member(alive)]
+        if let goodbye { rows.append(MembershipRows.leave(goodbye)) }
+        emit(.persist(rows))
         emit(.memberChanged(member.info, previous: known?.state))
-        spread(.alive(alive))
+        guard let goodbye else { return spread(.alive(alive)) }
+        // Who came and went unseen is no news. Fingerprints show who else has missed it.
+        if known != nil { spread(.leave(goodbye)) }
     }
 
     /// A member says goodbye; returns whether that is genuine, or of no interest.

@@ -1,0 +1,64 @@
+import Foundation
+import Gossip
+import GossipTests
+import Model
+import NodeIO
+import Testing
+
+/// Real daemons with a long past: views of many frames, and many rows.
+@Suite(.enabled(if: TestCluster.canRunContainers, "containers in these tests need root"))
+struct OldClusterTests {
+    private let visitorCount = 10_000
+
+    @Test func `after ten thousand joins and leaves one more node joins, and runs a task`()
+        async throws
+    {
+        try await TestCluster.run(of: 1) { cluster in
+            let founder = cluster.nodes[0]
+            let token = try await Program.run(
+                "daemon", ["token", "--data-dir", founder.dataDirectory.path]
+            )
+            .output.trimmingCharacters(in: .whitespacesAndNewlines)
+            await founder.stop()
+            try addVisitors(to: founder.dataDirectory, by: #require(JoinToken(token)))
+            try await founder.start(["start"])
+            let newcomer = TestNode(
+                name: "newcomer", address: LoopbackAddresses.draw(1)[0],
+                dataDirectory: cluster.folder.appendingPathComponent("newcomer"), options: [],
+                entrance: [])
+            let outcome = await Task {
+                try await newcomer.start(["join", founder.address, "--token", token])
+                try await expectAtHome(newcomer, in: cluster)
+            }.result
+            await newcomer.stop()
+            try await newcomer.purge()
+            try outcome.get()
+        }
+    }
+
+    private func expectAtHome(_ newcomer: TestNode, in cluster: TestCluster) async throws {
+        try await eventually("the newcomer knows all", within: .seconds(120)) {
+            try await cluster.members(seenBy: newcomer).count { $0.state == "left" } == visitorCount
+        }
+        let reply = try await newcomer.client("run", "echo", "hello")
+        #expect(reply.code == 0 && reply.output == "hello\n", "\(reply.errors)")
+        let log = try String(contentsOfFile: newcomer.dataDirectory.path + ".log", encoding: .utf8)
+        let revived = log.split(separator: "\n").count {
+            $0.contains("visitor") && $0.contains("alive")
+        }
+        #expect(revived == 0)
+    }
+
+    private func addVisitors(to folder: URL, by token: JoinToken) throws {
+        let host = NodeKey(
+            seed: Array(try Data(contentsOf: folder.appendingPathComponent("node.key"))))
+        let rows = (0..<visitorCount).flatMap {
+            PastVisitor.rows($0, by: token, host: host, scheme: Ed25519())
+        }
+        let store = try DurableStore(path: folder.appendingPathComponent("state.sqlite").path) {
+            _ in
+        }
+        store.submit(rows, PersistTicket(1))
+        store.flush()
+    }
+}

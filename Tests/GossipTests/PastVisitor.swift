@@ -1,0 +1,34 @@
+package import Model
+
+@testable package import Gossip
+
+/// A node that has joined and left, without the time that this takes.
+package enum PastVisitor {
+    /// What the visitor of this number leaves on each member's disk; `host` has made the token.
+    package static func rows(
+        _ number: Int, by token: JoinToken, host: NodeKey, scheme: any SignatureScheme
+    ) -> [DurableWrite] {
+        let half = Wide128(high: 1, low: UInt64(number)).bytes
+        let key = NodeKey(seed: half + half, scheme: scheme)
+        var entry = Admission(
+            nodeKey: key.publicKey, invitation: token.invitation,
+            tokenSignature: scheme.sign(
+                Admission.tokenStatement(nodeKey: key.publicKey, cluster: token.cluster),
+                secret: scheme.keyPair(seed: token.seed).secret), admitter: host.id)
+        entry.signature = host.sign(entry.statement)
+        var alive = AliveStatement(
+            subject: key.id, incarnation: 1, boot: BootID(1),
+            address: PeerAddress(ip: [127, 0, 0, 1], port: 9),
+            metadata: NodeMetadata(
+                name: "visitor\(number)", version: "1", capacity: .zero, labels: [],
+                isEligible: true
+            ).encoded)
+        alive.signature = key.sign(alive.statement(in: token.cluster))
+        var goodbye = LeaveStatement(subject: key.id, incarnation: 1)
+        goodbye.signature = key.sign(goodbye.statement(in: token.cluster))
+        return [
+            MembershipRows.admission(entry), MembershipRows.member(alive),
+            MembershipRows.leave(goodbye),
+        ]
+    }
+}
