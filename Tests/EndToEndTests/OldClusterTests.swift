@@ -43,10 +43,8 @@ struct OldClusterTests {
         let reply = try await newcomer.client("run", "echo", "hello")
         #expect(reply.code == 0 && reply.output == "hello\n", "\(reply.errors)")
         let log = try String(contentsOfFile: newcomer.dataDirectory.path + ".log", encoding: .utf8)
-        let revived = log.split(separator: "\n").count {
-            $0.contains("visitor") && $0.contains("alive")
-        }
-        #expect(revived == 0)
+        let lines = log.split(separator: "\n").filter { $0.contains("name=visitor") }
+        #expect(Set(lines.map { $0.contains("state=left") }) == [true])
     }
 
     private func addVisitors(to folder: URL, by token: JoinToken) throws {
