@@ -31,16 +31,8 @@ struct RunCommand: AsyncParsableCommand {
     @Option(
         name: [.customShort("l"), .long], help: "KEY=VALUE by which to find it; may be repeated.")
     var label: [String] = []
-    @Option(help: "Cores, such as 0.5 or 2 (default: 0.1).")
-    var cpus: Double?
-    @Option(help: "Memory, such as 512M (default: 64M).")
-    var memory: String?
-    @Option(help: "How many processes and threads it may have (default: 512).")
-    var pids: UInt32?
-    @Option(name: [.customShort("e"), .long], help: "KEY=VALUE, or KEY to take it from here.")
-    var env: [String] = []
-    @Option(help: "A file with a KEY=VALUE or KEY on each line, as docker reads it.")
-    var envFile: String?
+    @OptionGroup var resources: ResourceArguments
+    @OptionGroup var environment: EnvironmentArguments
     @Option(name: [.customShort("w"), .long], help: "Where the program starts.")
     var workdir: String?
     @Option(help: "A directory on the nodes, below their --allow-volume, as root file system.")
@@ -168,10 +160,8 @@ struct RunCommand: AsyncParsableCommand {
         }
         spec.name = name
         spec.labels = label
-        spec.cpus = cpus
-        spec.memory = try Self.reading("--memory", memory, Quantities.bytes)
-        spec.pids = pids
-        spec.environment = try environment()
+        try resources.read(into: &spec)
+        spec.environment = try environment.variables()
         spec.workdir = workdir
         spec.rootfs = rootfs
         spec.image = image
@@ -221,14 +211,6 @@ struct RunCommand: AsyncParsableCommand {
         default:
             "--" + field.replacing("_seconds", with: "").replacing("_", with: "-")
         }
-    }
-
-    private func environment() throws -> [String] {
-        let read = try Self.reading("--env-file", envFile, Settings.file)
-        let given = try Self.reading("--env", env) { (words) throws(InvalidInput) in
-            try Settings.taken(from: words)
-        }
-        return (read ?? []) + (given ?? [])
     }
 }
 

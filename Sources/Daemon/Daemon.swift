@@ -170,6 +170,7 @@ enum Daemon {
                 dataDirectory: settings.dataDirectory, nodeName: settings.name,
                 runtime: settings.runtime, rootfs: settings.rootfs,
                 volumesAllowed: settings.volumesAllowed)
+            configuration.capacity = settings.capacity
             configuration.logSizeBytesMax = settings.logSizeBytesMax
             configuration.capabilitiesAllowed = settings.capabilitiesAllowed
             configuration.allowsHostNetwork = settings.allowsHostNetwork

@@ -1,4 +1,4 @@
-import Model
+package import Model
 
 /// What a runner needs to know about its machine and its operator's wishes.
 package struct RunnerConfiguration: Sendable {
@@ -26,6 +26,8 @@ package struct RunnerConfiguration: Sendable {
     package var capabilitiesAllowed: [String] = []
     /// Whether tasks may have the node's own network.
     package var allowsHostNetwork = false
+    /// The CPU and memory that all tasks may use together; `nil` for no bound but the machine's.
+    package var capacity: Resources?
     /// The node's name, shown to tasks.
     package var nodeName: String
     /// How much of each task's output is kept, in bytes of its log; older output goes first.
