@@ -17,9 +17,12 @@ struct RunLine {
         add("--label", spec.labels)
         if spec.stdin == true { words.append("-i") }
         if spec.terminal != nil { words.append("-t") }
-        if spec.cpus != usual.cpus { add("--cpus", spec.cpus.map(RunLine.number)) }
-        if spec.memory != usual.memory { add("--memory", spec.memory.map(RunLine.size)) }
-        if spec.pids != usual.pids { add("--pids", spec.pids.map { "\($0)" }) }
+        // An older version does not say what was named; three default values stand for nothing.
+        let isUsual = (spec.cpus, spec.memory, spec.pids) == (usual.cpus, usual.memory, usual.pids)
+        let unnamed = spec.unnamedLimits ?? (isUsual ? ["cpus", "memory", "pids"] : [])
+        if !unnamed.contains("cpus") { add("--cpus", spec.cpus.map(RunLine.number)) }
+        if !unnamed.contains("memory") { add("--memory", spec.memory.map(RunLine.size)) }
+        if !unnamed.contains("pids") { add("--pids", spec.pids.map { "\($0)" }) }
         add("--image", spec.image)
         add("--rootfs", spec.rootfs)
         add("--env", spec.environment)

@@ -8,7 +8,7 @@ extension Node {
         _ task: TaskID, _ token: FencingToken, _ session: SessionID, _ count: AttemptCount,
         at now: Instant, emit: (NodeEffect) -> Void
     ) {
-        stealer.answered(task)
+        let reserved = stealer.answered(task)
         stealer.remove(task)
         emit(.observe(.claimGranted(task, token)))
         guard let record = table.record(task), activity == .active,
@@ -24,6 +24,10 @@ extension Node {
         if record.isCancelRequested {
             return lock(
                 .close(task, token, TaskOutcome(kind: .canceled)), at: now, emit: emit)
+        }
+        guard mayRunGranted(record.spec, reserved: reserved) else {
+            lock(.release(task, token, after: nil, notBefore: .zero), at: now, emit: emit)
+            return reconsider(task, at: now, emit: emit)
         }
         let id = ContainerID(task: task, token: token)
         let holding = Holding(
@@ -60,7 +64,7 @@ extension Node {
             switch event {
             case .created, .started: kill(id, because: .forfeited, emit: emit)
             case .noted, .used, .stopped: break
-            case .exited, .failed, .vanished:
+            case .exited, .failed, .vanished, .declined:
                 emit(.container(id, .remove))
                 if let holding = unmade.removeValue(forKey: id) { release(holding) }
                 if doomed.remove(id) != nil { cleared(at: now, emit: emit) }
@@ -99,6 +103,12 @@ extension Node {
         case .vanished(let reason):
             markEnded(id)
             emit(.container(id, .remove))
+            vanished(holding, reason: reason, at: now, emit: emit)
+        case .declined(let reason):
+            markEnded(id)
+            emit(.container(id, .remove))
+            // As for a task whose container was never asked for: the node goes on taking others.
+            holding.isBeingMade = false
             vanished(holding, reason: reason, at: now, emit: emit)
         }
     }
@@ -302,12 +312,18 @@ extension Node {
         emit: (NodeEffect) -> Void
     ) {
         var reason = reason
-        if exit.wasOutOfMemory, reason.isEmpty { reason = "out of memory" }
+        if exit.wasOutOfMemory, reason.isEmpty { reason = Node.outOfMemory(holding.spec) }
         guard holding.runsAgain(after: .failure) else {
             return close(holding, .failed, exit: exit, reason: reason, at: now, emit: emit)
         }
         writeRow(holding, .failed, exit: exit, reason: reason, at: now, emit: emit)
         release(holding, .failure, rest: rest(after: holding, at: now), at: now, emit: emit)
+    }
+
+    private static func outOfMemory(_ spec: TaskSpec) -> String {
+        guard spec.unnamedLimits.contains(.memory) else { return "out of memory" }
+        return "out of memory: tasks without --memory share the node's unreserved memory, and it "
+            + "was full; reserve memory with --memory"
     }
 
     /// How long a task rests before its next attempt: 1 s, doubled with each attempt, 60 s at most;
@@ -475,25 +491,5 @@ extension Node {
             return TaskOutcome.cut("it ended with \(exit.code); \(note)")
         }
         return reason.isEmpty ? note : TaskOutcome.cut("\(reason); \(note)")
-    }
-
-    // MARK: Room
-
-    /// Keeps a claim, and reserves what it asks for until its program has ended.
-    mutating func hold(_ holding: Holding) {
-        var holding = holding
-        holding.reportsBefore = stealer.reportCount
-        holdings[holding.id] = holding
-        stealer.reserve(holding.spec.resources)
-    }
-
-    private mutating func release(_ holding: Holding) {
-        stealer.release(holding.spec.resources, reservedAfter: holding.reportsBefore)
-    }
-
-    private mutating func markEnded(_ id: ContainerID) {
-        guard let holding = holdings[id], holding.phase != .ended else { return }
-        holdings[id]?.phase = .ended
-        release(holding)
     }
 }

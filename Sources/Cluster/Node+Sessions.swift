@@ -93,7 +93,7 @@ extension Node {
             holding.endCause = cause
             hold(holding)
             kill(id, because: cause, emit: emit)
-        case .exited, .failed, .vanished:
+        case .exited, .failed, .vanished, .declined:
             hold(holding)
             self.container(id, container.state, at: now, emit: emit)
         }
@@ -106,7 +106,7 @@ extension Node {
             doomed.insert(container.id)
             // The table may hear of it from others before the next daemon looks.
             kill(container.id, because: .forfeited, emit: emit)
-        case .exited, .failed, .vanished:
+        case .exited, .failed, .vanished, .declined:
             emit(.container(container.id, .remove))
         }
     }

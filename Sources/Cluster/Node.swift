@@ -241,6 +241,8 @@ package struct Node: Sendable {
         case .pressure(let pressure):
             stealer.felt(pressure)
             speakNewer(at: now, emit: emit)
+        case .containersMeasured(let uses):
+            containersMeasured(uses)
         case .deadlineReached:
             deadlineReached(at: now, emit: emit)
         }

@@ -16,7 +16,8 @@ extension SpecView {
         }
         cpus = Double(spec.resources.cpuMillis) / 1_000
         memory = spec.resources.memoryBytes
-        pids = spec.pidsMax
+        pids = spec.pidsLimit
+        unnamedLimits = spec.unnamedLimits.fields
         volumes = some(
             spec.volumes.map { "\($0.source):\($0.target)\($0.isReadOnly ? ":ro" : "")" })
         restart = Quantities.text(spec.restart)

@@ -61,6 +61,8 @@ package struct SpecView: Codable, Hashable, Sendable {
     package var memory: UInt64?
     /// How many processes it may have.
     package var pids: UInt32?
+    /// Those of `cpus`, `memory` and `pids` that show a default, because the user named no value.
+    package var unnamedLimits: [String]?
     /// `HOST:CONTAINER[:ro]`.
     package var volumes: [String]?
     /// `never`, `on-node-loss`, `on-failure[:N]` or `always`.
@@ -115,6 +117,7 @@ package struct SpecView: Codable, Hashable, Sendable {
         case command, environment, workdir, rootfs, image, cpus, memory, pids, volumes, restart
         case constraints
         case entrypoint, user, hostname, network, tmpfs, ulimits, disk, stdin, terminal, userns
+        case unnamedLimits = "unnamed_limits"
         case stopSignal = "stop_signal"
         case readOnly = "read_only"
         case capAdd = "cap_add"
@@ -172,6 +175,7 @@ package struct SpecView: Codable, Hashable, Sendable {
             }
             spec.rootfs = .image(name, nil)
         }
+        try readResources(into: &spec)
         try readLimits(into: &spec)
         for volume in volumes ?? [] { spec.volumes.append(try Quantities.volume(volume)) }
         if let restart { spec.restart = try Quantities.restart(restart) }
@@ -206,24 +210,6 @@ package struct SpecView: Codable, Hashable, Sendable {
     }
 
     private func readLimits(into spec: inout TaskSpec) throws(InvalidInput) {
-        if let cpus {
-            guard cpus >= 0.001, cpus <= 4_096 else {
-                throw InvalidInput(field: "cpus", "\(cpus) does not lie between 0.001 and 4096")
-            }
-            spec.resources.cpuMillis = UInt32((cpus * 1_000).rounded())
-        }
-        if let memory {
-            guard memory >= 4 << 20 else {
-                throw InvalidInput(field: "memory", "\(memory) bytes is less than 4M")
-            }
-            spec.resources.memoryBytes = memory
-        }
-        if let pids {
-            guard pids >= 4, pids <= 4_194_304 else {
-                throw InvalidInput(field: "pids", "\(pids) does not lie between 4 and 4194304")
-            }
-            spec.pidsMax = pids
-        }
         if let timeoutSeconds {
             guard timeoutSeconds >= 0.001, timeoutSeconds < 1e9 else {
                 throw InvalidInput(

@@ -1,7 +1,7 @@
 /// What the core asks of the container runtime, for one container.
 package enum ContainerCommand: Hashable, Sendable {
-    /// Make the container, without starting the program. Answered by `created`, `failed`, or `vanished`
-    /// when the node is to blame.
+    /// Make the container, without starting the program. Answered by `created`, `failed`,
+    /// `declined`, or `vanished` when the node is to blame.
     indirect case create(TaskSpec)
     /// Start the program of a created container. Answered by `started` or `failed`.
     case start
@@ -57,6 +57,9 @@ package enum ContainerEvent: Hashable, Sendable {
     /// The exit status is lost, and no process of the container is left: its monitor or guard died, or
     /// the node could not make it, whatever it asked for. Says which, in words for a person.
     case vanished(String)
+    /// The container was not made because the node has no room for it right now. Neither the task
+    /// nor the node is at fault. Carries the reason.
+    case declined(String)
 }
 
 /// Why a container could not be made or started.

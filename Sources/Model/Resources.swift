@@ -23,6 +23,13 @@ package struct Resources: Hashable, Sendable {
             memoryBytes: memory.overflow ? .max : memory.partialValue)
     }
 
+    /// What is left of this amount when `taken` is taken from it; zero where that is more.
+    package func left(after taken: Resources) -> Resources {
+        Resources(
+            cpuMillis: cpuMillis - min(cpuMillis, taken.cpuMillis),
+            memoryBytes: memoryBytes - min(memoryBytes, taken.memoryBytes))
+    }
+
     /// Tells whether this amount fits within `capacity` in every dimension.
     package func fits(within capacity: Resources) -> Bool {
         cpuMillis <= capacity.cpuMillis && memoryBytes <= capacity.memoryBytes

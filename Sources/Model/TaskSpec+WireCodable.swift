@@ -56,6 +56,9 @@ extension TaskSpec: WireCodable {
         // Odd: who does not know them runs the task all the same.
         if let name { content.field(55) { $0.string(name) } }
         texts(57, labels, &content)
+        if !unnamedLimits.isEmpty {
+            content.field(59) { [unnamedLimits] in $0.byte(unnamedLimits.rawValue) }
+        }
     }
 
     /// Reads a spec; unknown fields are kept.
@@ -115,6 +118,9 @@ extension TaskSpec: WireCodable {
             rootfs = .image(name, try content.bool() ? try ImageDigest(from: &content) : nil)
         case 55: name = try content.string(max: TaskSpec.textSizeBytesMax)
         case 57: labels = try texts(&content)
+        case 59:
+            unnamedLimits = UnnamedLimits(rawValue: try content.byte())
+            guard !unnamedLimits.isEmpty else { throw .malformed }
         default: return try options.read(tag, from: &content)
         }
         return true

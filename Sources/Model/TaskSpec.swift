@@ -9,10 +9,12 @@ package struct TaskSpec: Hashable, Sendable {
     package var workingDirectory: String?
     /// Where the container's root file system comes from.
     package var rootfs: RootFilesystem = .host
-    /// What is reserved for the task, and enforced as its limit.
+    /// What is reserved for the task, and its limit unless `unnamedLimits` says otherwise.
     package var resources: Resources = .defaultRequest
-    /// How many processes and threads the task may have, 1 or more.
+    /// How many processes and threads the task may have, 1 or more; see `pidsLimit`.
     package var pidsMax: UInt32 = 512
+    /// The limits that the user left open; empty for a task that an older version took in.
+    package var unnamedLimits: UnnamedLimits = []
     /// Directories of the node that the task sees.
     package var volumes: [VolumeMount] = []
     /// When the task is run again.
@@ -39,10 +41,11 @@ package struct TaskSpec: Hashable, Sendable {
     /// Fields written by a newer version, kept as they came so that they are passed on.
     package var unknownFields: [UInt8] = []
 
-    /// Whether it has other limits of memory, processors or processes than those that every task has.
+    /// Whether the user named a limit on memory, CPU or processes.
     ///
-    /// Who asks for just what is usual asks for nothing.
+    /// Older versions did not record that: their tasks count as naming what differs from the default.
     package var asksForLimits: Bool {
+        guard unnamedLimits.isEmpty else { return !unnamedLimits.contains(.all) }
         let usual = TaskSpec(command: [])
         return resources != usual.resources || pidsMax != usual.pidsMax
     }

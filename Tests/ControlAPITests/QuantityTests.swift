@@ -94,7 +94,9 @@ import Testing
     @Test func `absent fields take their defaults`() throws {
         let view = try JSONDecoder().decode(
             SpecView.self, from: Data(#"{"command":["true"]}"#.utf8))
-        #expect(try view.spec() == TaskSpec(command: ["true"]))
+        var expected = TaskSpec(command: ["true"])
+        expected.unnamedLimits = .all
+        #expect(try view.spec() == expected)
     }
 
     @Test func `all fields arrive`() throws {

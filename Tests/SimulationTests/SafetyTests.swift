@@ -65,6 +65,7 @@ import Testing
     ) -> Scenario {
         var scenario = Scenario(seed: seed, nodeCount: 5, taskCount: 200)
         scenario.faultKinds.removeAll(where: later.contains)
+        scenario.hasBusyTasks = false
         return scenario
     }
 
@@ -112,6 +113,16 @@ import Testing
             return World.run(scenario).violation != nil
         }
         #expect(isCaught, "\(mutation) went unnoticed")
+    }
+
+    @Test func `a node that steals while its tasks use all its CPU is noticed within fifty seeds`()
+    {
+        let violations = (0..<50 as Range<UInt64>).lazy.compactMap { seed in
+            var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 100)
+            scenario.mutation = .node(.ignoresMeasuredUse)
+            return World.run(scenario).violation
+        }
+        #expect(violations.first { _ in true }?.message.contains("use all its CPU") == true)
     }
 
     @Test(arguments: DriverMutation.allCases)

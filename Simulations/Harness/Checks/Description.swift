@@ -18,6 +18,7 @@ enum Description {
         case .measured(let id, _): "measured \(id.value)"
         case .called(let id, _): "called \(id.value)"
         case .wallClock(let time): "wall clock \(time.milliseconds)"
+        case .containersMeasured(let uses): "\(uses.count) containers measured"
         case .pressure(let pressure): "pressure, disk full: \(pressure.isDiskFull)"
         case .deadlineReached: "deadline"
         }
@@ -91,6 +92,7 @@ enum Description {
         case .used: "used"
         case .stopped(let time): "stopped at \(time)"
         case .vanished: "vanished"
+        case .declined: "declined"
         }
     }
 

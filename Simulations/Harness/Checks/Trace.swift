@@ -62,6 +62,7 @@ package struct Trace {
         case .called(let id, _): mix(id.value << 8 | 10)
         case .wallClock(let time): mix(UInt64(bitPattern: time.milliseconds))
         case .pressure: mix(7)
+        case .containersMeasured(let uses): mix(UInt64(uses.count) << 8 | 11)
         case .deadlineReached: mix(8)
         }
     }
@@ -124,6 +125,7 @@ package struct Trace {
         case .exited(let status): UInt64(bitPattern: Int64(status.code)) << 8 | 23
         case .failed(let failure): UInt64(bitPattern: Int64(failure.code)) << 8 | 24
         case .vanished: 25
+        case .declined: 29
         case .noted: 26
         case .used(let usage): usage.cpuMicroseconds << 8 | 27
         case .stopped(let time): UInt64(bitPattern: time.milliseconds) << 8 | 28

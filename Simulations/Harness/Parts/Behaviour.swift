@@ -3,8 +3,8 @@ package import Model
 /// How a virtual program behaves; follows from its command alone, so that every attempt is alike.
 ///
 /// `sleep SECONDS [CODE]` runs that long and ends with the code (0), or at once when asked to;
-/// `stubborn SECONDS` ignores SIGTERM; `exit CODE` ends at once; `hog` runs out of memory; any
-/// other command does not exist.
+/// `stubborn SECONDS` ignores SIGTERM; `exit CODE` ends at once; `hog` runs out of memory;
+/// `busy SECONDS` uses more than it reserves; any other command does not exist.
 package struct Behaviour: Hashable, Sendable {
     /// How long it runs when nobody ends it.
     package var runTime: Duration = .milliseconds(1)
@@ -12,6 +12,8 @@ package struct Behaviour: Hashable, Sendable {
     package var exit = ExitStatus(code: 0)
     /// Whether signals other than SIGKILL leave it unmoved.
     package var ignoresSignals = false
+    /// Whether it uses all the CPU that it can get.
+    package var isBusy = false
     /// Why it can't be started at all.
     package var startFailure: ContainerFailure?
 
@@ -26,6 +28,9 @@ package struct Behaviour: Hashable, Sendable {
         case ("stubborn", let seconds?):
             runTime = Behaviour.duration(seconds)
             ignoresSignals = true
+        case ("busy", let seconds?):
+            runTime = Behaviour.duration(seconds)
+            isBusy = true
         case ("exit", let code?):
             exit = ExitStatus(code: Int32(code) ?? 0)
         case ("hog", _):

@@ -85,18 +85,18 @@ package struct VirtualRuntime: Sendable {
     /// - Parameters:
     ///   - command: What the daemon asks for.
     ///   - id: Of which container.
-    ///   - mayCreate: Whether there is a guard under which one can be made.
+    ///   - refusal: What a `create` ends in instead of `created`, if anything.
     /// - Returns: What happens next by itself.
     package mutating func perform(
-        _ command: ContainerCommand, on id: ContainerID, mayCreate: Bool = true
+        _ command: ContainerCommand, on id: ContainerID, refusal: ContainerEvent? = nil
     ) -> [Step] {
-        guard containers[id] != nil else { return performOnNothing(command, id, mayCreate) }
+        guard containers[id] != nil else { return performOnNothing(command, id, refusal) }
         containers[id]?.commands.append(command)
         return drain(id)
     }
 
     private mutating func performOnNothing(
-        _ command: ContainerCommand, _ id: ContainerID, _ mayCreate: Bool
+        _ command: ContainerCommand, _ id: ContainerID, _ refusal: ContainerEvent?
     ) -> [Step] {
         switch command {
         case .create(let spec):
@@ -104,7 +104,7 @@ package struct VirtualRuntime: Sendable {
             containers[id] = Container(
                 phase: .creating, behaviour: Behaviour(of: spec),
                 isLeaseBound: spec.onPartition == .rerun, generation: lastGeneration)
-            return [step(id, mayCreate ? .created : .vanished("no guard"), draw(latency.create))]
+            return [step(id, refusal ?? .created, draw(latency.create))]
         case .kill:
             let nothing = ContainerFailure(code: 125, message: "there is no such container")
             return [
@@ -189,7 +189,7 @@ package struct VirtualRuntime: Sendable {
                         : Int64(Double(container.behaviour.runTime.nanoseconds) / speed)))
         case (.exited, .running), (.failed, .starting), (.failed, .created),
             (.vanished, .creating), (.vanished, .created), (.vanished, .starting),
-            (.vanished, .running):
+            (.vanished, .running), (.declined, .creating):
             containers[step.id]?.phase = .ended(step.event)
         default:
             return Outcome()

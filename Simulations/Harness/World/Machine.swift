@@ -17,6 +17,7 @@ final class Machine {
     var disk: VirtualDisk
     var runtime: VirtualRuntime
     var images = VirtualImages()
+    var use = UseRecord()
     /// The copies that it keeps of others' logs; simulated programs write nothing.
     var logCopies: [ContainerID: LogChunk] = [:]
     /// The running daemon's core; `nil` while the daemon is down.

@@ -35,6 +35,8 @@ package struct Scenario: Sendable {
     package var policy: StealPolicy = .proportional()
     /// What each node gives to tasks.
     package var capacity = Resources(cpuMillis: 2_000, memoryBytes: 2 << 30)
+    /// Whether some tasks name no limits and use more than they reserve.
+    package var hasBusyTasks = true
     /// What each node gives to tasks, where they differ; `capacity` for those beyond the end.
     package var capacities: [Resources] = []
     /// How long nodes keep ended tasks; `nil` draws it: mostly long, sometimes a few seconds.

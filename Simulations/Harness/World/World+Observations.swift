@@ -10,9 +10,11 @@ extension World {
         case .claimsRequested(let count):
             counts.claimRequests += 1
             counts.claims += count
+            noteClaimRequest(by: machine)
             if isStudy { log.asksForClaims(machine.index, at: now) }
         case .claimGranted(let task, let token):
             counts.grants += 1
+            noteGrant(ContainerID(task: task, token: token), to: machine)
             clients.claimed(task, at: now)
             if isStudy { log.claimAnswered(machine.index, at: now) }
             checker.granted(task, token, to: machine.name, at: now)

@@ -142,11 +142,14 @@ extension World {
         case 2: spec = TaskSpec(command: ["hog"])
         case 3: spec = TaskSpec(command: ["missing"])
         case 4: spec = TaskSpec(command: ["sleep", "\(seconds)", "3"])
+        case 5 where scenario.hasBusyTasks:
+            spec = TaskSpec(command: ["busy", "\(isLong ? long : seconds * 3)"])
         default: spec = TaskSpec(command: ["sleep", "\(isLong ? long : seconds * 3)"])
         }
         spec.resources = Resources(
             cpuMillis: UInt32(50 + clients.random.index(below: 500)),
             memoryBytes: UInt64(16 + clients.random.index(below: 128)) << 20)
+        if spec.command[0] == "busy" { spec.unnamedLimits = .all }
         spec.grace = .seconds(1)
         switch clients.random.index(below: 10) {
         case 0: spec.restart = .never

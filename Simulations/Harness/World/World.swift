@@ -246,14 +246,18 @@ package final class World {
             machine.disk.submit(writes, ticket)
             workDisk(of: machine)
         case .container(let id, let command):
-            var mayCreate = true
+            var refusal: ContainerEvent?
             if case .start = command { checkStart(of: id, on: machine) }
-            if case .create(let spec) = command, spec.onPartition == .rerun {
-                mayCreate = isGuarded(machine)
+            if case .create(let spec) = command {
+                if lacksMemory(for: spec, on: machine) { refusal = .declined("memory is in use") }
+                if spec.onPartition == .rerun, !isGuarded(machine) {
+                    refusal = .vanished("no guard")
+                }
             }
-            let steps = machine.runtime.perform(command, on: id, mayCreate: mayCreate)
+            let steps = machine.runtime.perform(command, on: id, refusal: refusal)
             if case .create(let spec) = command {
                 checkImage(of: spec, id, on: machine)
+                checkRoom(for: id, on: machine)
                 counts.creates += 1
                 checker.created(id, on: machine.name, at: now)
             }
@@ -310,6 +314,7 @@ package final class World {
                 MachinePressure(
                     memoryAvailableBytes: scenario.capacity(of: machine.index).memoryBytes,
                     isDiskFull: machine.disk.isFull)))
+        if !isStudy { measureContainers(of: machine) }
         queue.insert(
             .report(machine.index, life: life), at: now + scenario.reportInterval.nanoseconds)
     }

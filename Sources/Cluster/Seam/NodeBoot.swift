@@ -60,6 +60,8 @@ package enum NodeOrigin: Hashable, Sendable {
 package enum NodeMutation: String, Hashable, Sendable, CaseIterable {
     /// Starts what is made without another look at the lease.
     case startsUnchecked
+    /// Counts tasks at their reservations, whatever they use.
+    case ignoresMeasuredUse
 }
 
 /// What an operator sets for a node.

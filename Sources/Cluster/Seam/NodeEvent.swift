@@ -27,6 +27,8 @@ package enum NodeEvent: Sendable {
     case wallClock(WallTime)
     /// How busy the machine really is; sent at least every few seconds.
     case pressure(MachinePressure)
+    /// What the running containers use, ordered by ID; sent every few seconds while any runs.
+    case containersMeasured([MeasuredUse])
     /// The time that `nextDeadline` named has come.
     case deadlineReached
 }

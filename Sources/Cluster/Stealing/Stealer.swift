@@ -25,6 +25,8 @@ package struct Stealer: Sendable {
     private var queue = StealQueue()
     /// What its tasks reserve, and those that the lock was asked for.
     private var reserved = HolderIndex.Usage()
+    /// What its tasks use beyond that.
+    private var overuse = Overuse()
     /// Tasks that the lock was asked for, what they reserve, and how many reports there were by then.
     private var asked: [TaskID: (resources: Resources, reports: Int)] = [:]
     /// Until when the node takes no tasks, since it could not make a container.
@@ -172,9 +174,13 @@ package struct Stealer: Sendable {
     }
 
     /// The lock has answered for a task that it was asked for, or will not.
-    package mutating func answered(_ task: TaskID) {
-        guard let (resources, reports) = asked.removeValue(forKey: task) else { return }
+    ///
+    /// - Returns: What was reserved for the request; `nil` when there was none.
+    @discardableResult
+    package mutating func answered(_ task: TaskID) -> Resources? {
+        guard let (resources, reports) = asked.removeValue(forKey: task) else { return nil }
         release(resources, reservedAfter: reports)
+        return resources
     }
 
     /// Whether the lock has still to answer.
@@ -202,16 +208,25 @@ package struct Stealer: Sendable {
     ) -> Duration {
         var generator = generator
         let offer = StealOffer(
-            load: (reserved.resources + resources).dominantShare(of: capacity), lag: lag,
+            load: (taken + resources).dominantShare(of: capacity), lag: lag,
             taskCount: reserved.count, cores: Double(capacity.cpuMillis) / 1_000)
         return policy.wait(for: offer, using: &generator)
     }
 
     // MARK: Room
 
+    /// What the node's tasks count for: each the larger of its reservation and its measured use.
+    private var taken: Resources { reserved.resources + overuse.total }
+
+    /// Whether a task would fit if the running tasks used no more than they reserve.
+    package func isBlockedByOveruse(_ resources: Resources) -> Bool {
+        (reserved.resources + resources).fits(within: capacity)
+            && !(taken + resources).fits(within: capacity)
+    }
+
     /// What the node has left for one more task.
     private var room: Resources {
-        var room = room(beside: reserved.resources)
+        var room = room(beside: taken)
         guard let pressure else { return room }
         // What a task has given back it may not have used: the next report tells.
         let available = pressure.memoryAvailableBytes
@@ -278,6 +293,15 @@ package struct Stealer: Sendable {
         isPassNeeded = true
     }
 
+    /// Sets how far each running container exceeds its reservation.
+    package mutating func setOveruse(_ excess: [MeasuredUse]) {
+        overuse.replace(with: excess)
+        isPassNeeded = true
+    }
+
+    /// A container has ended: it uses nothing any more.
+    package mutating func endOveruse(of container: ContainerID) { overuse.remove(container) }
+
     /// The driver says what the machine has left.
     ///
     /// Programs take their memory some time after they were given it, and until then it looks
@@ -289,7 +313,7 @@ package struct Stealer: Sendable {
         reportCount += 1
         newlyReservedBytes = 0
         let available = Resources(cpuMillis: 0, memoryBytes: pressure.memoryAvailableBytes)
-        memoryForTasks.append((available + reserved.resources).memoryBytes)
+        memoryForTasks.append((available + taken).memoryBytes)
         if memoryForTasks.count > Stealer.reportsMax { memoryForTasks.removeFirst() }
         isPassNeeded = true
     }
@@ -323,13 +347,4 @@ package struct Stealer: Sendable {
 
     /// Something outside has changed that may let the node ask.
     package mutating func wake() { isPassNeeded = true }
-}
-
-extension Resources {
-    /// What is left of this amount when `taken` is taken from it; nothing where that is more.
-    fileprivate func left(after taken: Resources) -> Resources {
-        Resources(
-            cpuMillis: cpuMillis - min(cpuMillis, taken.cpuMillis),
-            memoryBytes: memoryBytes - min(memoryBytes, taken.memoryBytes))
-    }
 }

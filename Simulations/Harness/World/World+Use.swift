@@ -1,0 +1,61 @@
+import Cluster
+import Model
+
+/// What the checker remembers of the measurements that one daemon was given.
+struct UseRecord {
+    /// The daemon's life; the record is void in any other.
+    var life: UInt64 = 0
+    /// The containers that were last reported as using all the CPU of the node.
+    var saturating: [ContainerID] = []
+    /// Whether one of them ran when the node last asked the lock.
+    var wasBusyWhenAsking = false
+    /// Grants that came while the node was busy, for a request that it made while it was busy.
+    var grantedWhileBusy: Set<ContainerID> = []
+}
+
+/// Tasks that use more than they reserve, and the rule that a busy node stops stealing.
+extension World {
+    /// Tells a node what its containers use: a `busy` program takes all CPU and half the memory.
+    func measureContainers(of machine: Machine) {
+        let capacity = scenario.capacity(of: machine.index)
+        let busy = machine.runtime.ids.filter { isBusy($0, on: machine) }
+        guard !busy.isEmpty, machine.node != nil, machine.frozenUntil <= now else { return }
+        if machine.use.life != machine.life { machine.use = UseRecord(life: machine.life) }
+        let use = Resources(cpuMillis: capacity.cpuMillis, memoryBytes: capacity.memoryBytes / 2)
+        // The node counts only what it holds a claim for; it is killing the others.
+        machine.use.saturating = busy.filter { machine.runtime[$0]?.endCause == nil }
+        tell(machine, .containersMeasured(busy.map { MeasuredUse(container: $0, resources: use) }))
+    }
+
+    /// Whether the runtime finds no room for a task, because busy programs use all memory.
+    func lacksMemory(for spec: TaskSpec, on machine: Machine) -> Bool {
+        !isStudy && !spec.unnamedLimits.contains(.memory)
+            && machine.runtime.ids.count { isBusy($0, on: machine) } >= 2
+    }
+
+    func noteClaimRequest(by machine: Machine) {
+        machine.use.wasBusyWhenAsking = isSaturated(machine)
+    }
+
+    func noteGrant(_ id: ContainerID, to machine: Machine) {
+        guard machine.use.wasBusyWhenAsking, isSaturated(machine) else { return }
+        machine.use.grantedWhileBusy.insert(id)
+    }
+
+    /// A node that knows its CPU to be used up may claim a task to close it, but not to run it.
+    func checkRoom(for id: ContainerID, on machine: Machine) {
+        guard machine.use.grantedWhileBusy.contains(id) else { return }
+        checker.fail("\(machine.name) takes \(id) while its tasks use all its CPU", at: now)
+    }
+
+    private func isSaturated(_ machine: Machine) -> Bool {
+        machine.use.life == machine.life
+            && machine.use.saturating.contains {
+                isBusy($0, on: machine) && machine.runtime[$0]?.endCause == nil
+            }
+    }
+
+    private func isBusy(_ id: ContainerID, on machine: Machine) -> Bool {
+        machine.runtime[id].map { $0.phase == .running && $0.behaviour.isBusy } ?? false
+    }
+}

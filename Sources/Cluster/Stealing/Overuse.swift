@@ -1,0 +1,24 @@
+import Model
+
+/// What a node's running tasks use beyond their reservations, as last measured.
+struct Overuse: Sendable {
+    private var amounts: [ContainerID: Resources] = [:]
+    /// The sum over all containers.
+    private(set) var total = Resources.zero
+
+    /// Replaces all earlier measurements.
+    mutating func replace(with measured: [MeasuredUse]) {
+        amounts = [:]
+        total = .zero
+        for use in measured where use.resources != .zero && amounts[use.container] == nil {
+            amounts[use.container] = use.resources
+            total = total + use.resources
+        }
+    }
+
+    /// Stops counting a container at once, so that its successor need not wait for a measurement.
+    mutating func remove(_ container: ContainerID) {
+        guard let amount = amounts.removeValue(forKey: container) else { return }
+        total = total.left(after: amount)
+    }
+}

@@ -1,0 +1,56 @@
+/// The limits that a user left open at submission. The task is not capped in these.
+///
+/// The spec still carries default values for them. They are the task's reservation, and a node of
+/// an older version, which does not know this set, enforces them as limits.
+package struct UnnamedLimits: OptionSet, Hashable, Sendable {
+    /// One bit for each limit; unknown bits are kept.
+    package let rawValue: UInt8
+
+    /// Makes a set from its bits.
+    package init(rawValue: UInt8) {
+        self.rawValue = rawValue
+    }
+
+    /// No `--cpus`: the task has a CPU weight, and no quota of its own.
+    package static let cpu = UnnamedLimits(rawValue: 1)
+    /// No `--memory`: the task shares the node's unreserved memory with other such tasks.
+    package static let memory = UnnamedLimits(rawValue: 2)
+    /// No `--pids`: the task may have `pidsLimit` processes and threads.
+    package static let pids = UnnamedLimits(rawValue: 4)
+    /// A task submitted without any resource option.
+    package static let all: UnnamedLimits = [.cpu, .memory, .pids]
+
+    /// How many processes and threads a task without `--pids` may have.
+    package static let pidsLimit: UInt32 = 4_096
+}
+
+extension TaskSpec {
+    /// The limit on processes and threads that applies to the task.
+    package var pidsLimit: UInt32 {
+        unnamedLimits.contains(.pids) ? UnnamedLimits.pidsLimit : pidsMax
+    }
+
+    /// How far a measured use exceeds the task's reservation.
+    ///
+    /// Zero for a resource that the user named: the kernel enforces it, and any excess is noise.
+    package func overuse(at use: Resources) -> Resources {
+        let excess = use.left(after: resources)
+        return Resources(
+            cpuMillis: unnamedLimits.contains(.cpu) ? excess.cpuMillis : 0,
+            memoryBytes: unnamedLimits.contains(.memory) ? excess.memoryBytes : 0)
+    }
+}
+
+/// What one running container uses now.
+package struct MeasuredUse: Hashable, Sendable {
+    /// The container.
+    package var container: ContainerID
+    /// CPU averaged since the previous measurement, and memory without reclaimable cache.
+    package var resources: Resources
+
+    /// Makes a measurement.
+    package init(container: ContainerID, resources: Resources) {
+        self.container = container
+        self.resources = resources
+    }
+}
