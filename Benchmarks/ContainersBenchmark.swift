@@ -42,7 +42,7 @@ struct ContainersBenchmark: AsyncParsableCommand {
             folder: "\(folder)/hand", entrance: entrance + ["--"],
             runtime: configuration.runtime, conmon: configuration.conmon,
             configuration: try await lane.sampleConfiguration(spec),
-            root: "\(configuration.dataDirectory)/host-rootfs")
+            root: try lane.runner.prepareHostRoot())
     }
 
     /// One way to run `true`; returns the milliseconds until it was started, if that is known.

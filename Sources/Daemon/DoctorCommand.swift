@@ -3,11 +3,14 @@ import Foundation
 import Runner
 
 /// `daemon doctor`: whether this machine can run tasks, and what it will not enforce.
-struct DoctorCommand: ParsableCommand {
+struct DoctorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "doctor",
         abstract: "Show whether this machine can run tasks, and what it will not enforce.",
-        discussion: "Exits with 0 when tasks can run here, else with 1.")
+        discussion: """
+            Starts a real container and verifies that its read-only mounts are read-only. Exits \
+            with 0 when tasks can run here, else with 1.
+            """)
 
     /// The forms of the report.
     enum Form: String, ExpressibleByArgument, CaseIterable {
@@ -20,10 +23,36 @@ struct DoctorCommand: ParsableCommand {
     @Option(help: "Where the node is to keep its state (default: as for start).") var dataDir:
         String?
 
-    func run() throws {
-        let findings = Doctor.examine(Doctor.machine(for: DaemonOptions.dataDirectory(dataDir)))
+    @Option(help: "The OCI runtime to try (default: as for start).") var runtime: String?
+
+    /// Set in the child process that runs the container.
+    @Option(help: .private) var trialFolder: String?
+
+    func run() async throws {
+        if let trialFolder { return try await runContainer(in: trialFolder) }
+        let variables = DaemonSettings.environment(ProcessInfo.processInfo.environment)
+        let directory = DaemonOptions.dataDirectory(dataDir)
+        var findings = Doctor.examine(Doctor.machine(for: directory))
+        if !findings.contains(where: { $0.level == .error }) {
+            findings.append(
+                Doctor.tryContainer(for: directory, runtime: runtime ?? variables["runtime"]?.last)
+                {
+                    ["doctor", "--trial-folder", $0]
+                })
+        }
         print(try DoctorCommand.report(findings, as: output))
         if findings.contains(where: { $0.level == .error }) { throw ExitCode(1) }
+    }
+
+    private func runContainer(in folder: String) async throws {
+        do {
+            umask(0o022)
+            try OrdinaryUser.enter(for: folder, arguments: Array(CommandLine.arguments.dropFirst()))
+            print(try await Doctor.runContainer(in: folder, runtime: runtime))
+        } catch {
+            print(error)
+            throw ExitCode(1)
+        }
     }
 
     static func report(_ findings: [Doctor.Finding], as form: Form) throws -> String {

@@ -86,7 +86,11 @@ final class NodeDriver: @unchecked Sendable {
                 [self] _ in handle(.wallClock(NodeDriver.wallTime))
             }
             _ = loop.scheduleRepeatedTask(initialDelay: .zero, delay: .seconds(2)) {
-                [self] _ in handle(.pressure(pressure))
+                [self] _ in
+                handle(.pressure(pressure))
+                runner?.measureAll { [self] uses in
+                    loop.execute { [self] in handle(.containersMeasured(uses)) }
+                }
             }
             _ = loop.scheduleRepeatedTask(
                 initialDelay: NodeDriver.silenceMax, delay: NodeDriver.silenceMax
@@ -96,6 +100,8 @@ final class NodeDriver: @unchecked Sendable {
             ProgramText.scheduleUnmapping(on: loop)
         }.get()
         if let runner {
+            // A failure is reported by the first task that needs it.
+            DispatchQueue.global().async { _ = try? runner.prepareHostRoot() }
             let events = runner.events
             Task { [self] in
                 for await (id, event) in events {

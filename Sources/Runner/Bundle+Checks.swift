@@ -4,9 +4,9 @@ import Model
 /// What is wrong with a spec is said before anything is made for it, and told apart: 127 what is
 /// missing, 126 what can't be executed, 125 what this node does not give.
 extension BundleWriter {
-    func check(_ spec: TaskSpec) throws(ContainerFailure) {
+    func check(_ plan: ContainerPlan) throws(ContainerFailure) {
         do {
-            try checkAll(spec)
+            try checkAll(plan)
         } catch let failure as ContainerFailure {
             throw failure
         } catch {
@@ -14,7 +14,8 @@ extension BundleWriter {
         }
     }
 
-    private func checkAll(_ spec: TaskSpec) throws {
+    private func checkAll(_ plan: ContainerPlan) throws {
+        let (spec, user) = (plan.spec, plan.account.user)
         guard let program = spec.command.first, !program.isEmpty else {
             throw RunnerError("the task has no command")
         }
@@ -22,9 +23,6 @@ extension BundleWriter {
             throw RunnerError("the task asks for what this version does not know (field \(field))")
         }
         try checkOptions(spec.options)
-        for volume in spec.volumes { _ = try source(of: volume) }
-        let tree = try tree(of: spec)
-        let user = try user(of: spec)
         try BundleWriter.checkUser(user, configuration.ordinaryUser)
         let ids = [user.user, user.group] + user.otherGroups
         if spec.options.hasUserNamespace, let highest = ids.max(), highest >= Self.usersCount {
@@ -32,23 +30,20 @@ extension BundleWriter {
                 "the user or group \(highest) does not exist among users of the task's own "
                     + "(--userns), which are \(Self.usersCount)")
         }
-        // Below a mount only the runtime can tell.
-        let mounts = spec.volumes.map(\.target) + spec.options.tmpfs.map(\.target)
         try BundleWriter.find(
-            program, in: tree, by: user, at: spec.workingDirectory ?? "/", path: searchPath(spec),
-            mounts: mounts)
+            program, in: plan.tree, by: user, at: spec.workingDirectory ?? "/",
+            path: BundleWriter.searchPath(spec.environment))
     }
 
     /// Makes sure that a program is there, and can be executed.
     static func find(
         _ program: String, in tree: RootTree, by user: ProcessUser, at directory: String,
-        path: [String], mounts: [String] = []
+        path: [String]
     ) throws(ContainerFailure) {
         let candidates =
-            program.contains("/")
+            program.utf8.contains(UInt8(ascii: "/"))
             ? [program.hasPrefix("/") ? program : "\(directory)/\(program)"]
-            : path.map { "\($0)/\(program)" }
-        guard !candidates.contains(where: { isPath($0, below: mounts) }) else { return }
+            : path.map { "\($0.hasPrefix("/") ? "" : directory + "/")\($0)/\(program)" }
         let present = candidates.filter { tree.entry($0) != nil }
         guard let found = present.first else {
             throw ContainerFailure(
@@ -57,9 +52,11 @@ extension BundleWriter {
         let executable = present.first { tree.entry($0)?.isExecutable(by: user) == true }
         guard let executable else {
             throw ContainerFailure(
-                code: 126, message: "\(found): can't be executed (no permission, or a directory)")
+                code: 126,
+                message:
+                    "\(found): can't be executed (no permission, a directory, or a noexec mount)")
         }
-        if let problem = ProgramFile(tree: tree).problem(of: executable, mounts: mounts) {
+        if let problem = ProgramFile(tree: tree).problem(of: executable) {
             throw ContainerFailure(code: 126, message: problem)
         }
     }
@@ -115,10 +112,6 @@ extension BundleWriter {
 
     /// How many users and groups a task has that has some of its own; the guard makes as many.
     static let usersCount: UInt32 = 65_536
-
-    private static func isPath(_ path: String, below mounts: [String]) -> Bool {
-        mounts.contains { path.hasPrefix($0 == "/" ? "/" : $0 + "/") }
-    }
 
     /// A volume's real source, below one of the allowed directories once links are resolved.
     func source(of volume: VolumeMount) throws(RunnerError) -> String {

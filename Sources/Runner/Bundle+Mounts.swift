@@ -5,15 +5,13 @@ extension BundleWriter {
     /// The default size of `/dev/shm`.
     private static let shmSizeBytes: UInt64 = 64 << 20
 
-    func mounts(_ spec: TaskSpec, _ paths: ContainerPaths) throws -> [[String: Any]] {
+    func mounts(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [[String: Any]] {
+        let spec = plan.spec
         var mounts = kernelMounts(spec)
-        if usesHost(spec) {
-            mounts += HostRootfs.binds.map {
-                mount($0.target, "bind", $0.source, readOnlyBind($0.source) + ["nosuid", "nodev"])
-            }
+        mounts += plan.hostBinds.map {
+            mount($0, "bind", $0, readOnlyBind($0) + ["nosuid", "nodev"])
         }
-        // The outer ones first, or they would hide the inner ones.
-        for target in spec.options.tmpfs.sorted(by: { $0.target < $1.target }) {
+        for target in ContainerPlan.tmpfs(of: spec) {
             mounts.removeAll { $0["destination"] as? String == target.target }
             let size = target.sizeBytes.map { ["size=\($0)"] } ?? []
             mounts.append(
@@ -21,7 +19,7 @@ extension BundleWriter {
         }
         for (index, volume) in spec.volumes.enumerated() {
             let options =
-                volume.isReadOnly ? readOnlyBind(try source(of: volume)) : ["rbind", "rw"]
+                volume.isReadOnly ? readOnlyBind(plan.volumeSources[index]) : ["rbind", "rw"]
             mounts.append(
                 mount(
                     volume.target, "bind", paths.volume(index), options + ["nosuid", "nodev"]))
@@ -42,8 +40,12 @@ extension BundleWriter {
                 ["nosuid", "noexec", "nodev", "mode=1777", "size=\(shmSize)"]),
             mount("/dev/mqueue", "mqueue", "mqueue", ["nosuid", "noexec", "nodev"]),
             systemMount(spec),
-            mount("/tmp", "tmpfs", "tmpfs", ["nosuid", "nodev", "mode=1777"]),
-        ]
+        ] + (cgroups.isUsable ? [cgroupMount] : [])
+    }
+
+    /// The task's own cgroup, from which Java, Go, .NET and others learn their limits.
+    private var cgroupMount: [String: Any] {
+        mount(Cgroups.root, "cgroup", "cgroup", ["nosuid", "noexec", "nodev", "relatime", "ro"])
     }
 
     /// Who is not root may not mount the kernel's view of a network that is not his own.

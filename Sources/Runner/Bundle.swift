@@ -2,62 +2,6 @@ import Foundation
 import Glibc
 import Model
 
-/// Where one container keeps its things.
-struct ContainerPaths: Sendable {
-    let id: ContainerID
-    /// Bundle, sockets and marks; below the run directory.
-    let bundle: String
-    /// The writable layer.
-    let layer: String
-    /// The log's segments.
-    var log: String
-    var exits: String
-    /// What the runtime notes of it.
-    let runtime: String
-    let group: String
-
-    init(_ id: ContainerID, _ configuration: RunnerConfiguration) {
-        self.id = id
-        bundle = "\(configuration.runDirectory)/bundles/\(id)"
-        layer = "\(configuration.dataDirectory)/layers/\(id)"
-        log = "\(configuration.dataDirectory)/logs/\(id)"
-        exits = "\(configuration.runDirectory)/exits"
-        runtime = "\(configuration.runDirectory)/runtime/\(id)"
-        group = "\(configuration.nodeGroup)/\(id)"
-    }
-
-    /// The group above it, that of the node.
-    var parentGroup: String { group.split(separator: "/").first.map { "/\($0)" } ?? "/" }
-    var exitFile: String { "\(exits)/\(id)" }
-    /// Where the bundle is while it is removed.
-    var removedBundle: String { "\(bundle).removed" }
-    var rootfs: String { "\(bundle)/rootfs" }
-    /// Where the launcher pins the root file system that a task asked for, below the writable layer.
-    var lower: String { "\(bundle)/lower" }
-    /// Where it pins a volume, counted from 0.
-    func volume(_ index: Int) -> String { "\(bundle)/volume-\(index)" }
-    /// Made before the runtime is asked to start the program.
-    var startedMark: String { "\(bundle)/started" }
-    /// The pipe at which a container that was made waits for its start; the runtime removes it then.
-    var startGate: String { "\(runtime)/exec.fifo" }
-    /// Where a later daemon puts that pipe, so that nobody lets the program go any more.
-    var closedGate: String { "\(runtime)/exec.closed" }
-    var failureMark: String { "\(bundle)/failure" }
-    /// Says why the node was about to end the container, if it was: an `EndCause`.
-    var endCauseFile: String { "\(bundle)/end-cause" }
-    var endedMark: String { "\(log)/ended" }
-    var pidFile: String { "\(bundle)/pid" }
-    var monitorPidFile: String { "\(bundle)/conmon.pid" }
-    var sandboxFile: String { "\(bundle)/sandbox" }
-    var outOfMemoryMark: String { "\(bundle)/oom" }
-    /// The number of the project that limits the writable layer, if one does.
-    var projectFile: String { "\(layer)/project" }
-    /// Says what the program reads, when it reads something: a `TaskInput.Kind`.
-    var inputMark: String { "\(bundle)/input" }
-    /// The number of the signal with which the image asks its program to end, if it names one.
-    var stopSignalFile: String { "\(bundle)/stop-signal" }
-}
-
 /// Writes OCI bundles: what podman's defaults give, hardened as `Docs` says, for one spec.
 struct BundleWriter {
     let configuration: RunnerConfiguration
@@ -66,22 +10,43 @@ struct BundleWriter {
 
     static let path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
+    /// When the whole machine runs out of memory, tasks without a reservation are killed first.
+    private static let unreservedOOMScore = 1_000
+
     init(configuration: RunnerConfiguration, cgroups: Cgroups) throws(RunnerError) {
         self.configuration = configuration
         self.cgroups = cgroups
         seccomp = try SeccompProfile(path: configuration.seccompProfile)
     }
 
-    /// The directory below the writable layer; all links are resolved.
-    func lower(of spec: TaskSpec) throws(RunnerError) -> String {
-        let wanted: String?
+    /// Looks up what a spec names on this node.
+    ///
+    /// - Parameters:
+    ///   - spec: A spec whose image is a directory by now.
+    ///   - skeleton: The host's skeleton, for a task that runs on it.
+    /// - Returns: The plan from which the container is checked and made.
+    /// - Throws: `ContainerFailure` 125 for a root file system, volume or user that is not there.
+    func plan(_ spec: TaskSpec, skeleton: String?) throws(ContainerFailure) -> ContainerPlan {
+        do throws(RunnerError) {
+            let sources = try spec.volumes.map(source(of:))
+            let lower = if let skeleton { skeleton } else { try lower(of: spec) }
+            return try ContainerPlan(
+                spec, lower: lower,
+                hostBinds: skeleton == nil ? [] : HostRootfs.binds, volumeSources: sources)
+        } catch {
+            throw ContainerFailure(code: 125, message: "\(error)")
+        }
+    }
+
+    /// The directory that the task or the operator chose as root; all links are resolved.
+    private func lower(of spec: TaskSpec) throws(RunnerError) -> String {
+        let wanted: String
         switch spec.rootfs {
-        case .host: wanted = configuration.rootfs
+        case .host: wanted = configuration.rootfs ?? ""
         case .directory(let path): wanted = path
         case .image(let name, _):
             throw RunnerError("the image \(name) has not been unpacked")
         }
-        guard let wanted else { return "\(configuration.dataDirectory)/host-rootfs" }
         guard Files.isDirectory(wanted) else {
             throw RunnerError("the root file system \(wanted) is not a directory on this node")
         }
@@ -96,34 +61,21 @@ struct BundleWriter {
         spec.rootfs == .host && configuration.rootfs == nil
     }
 
-    /// Where programs and users are looked up before the container is made.
-    func tree(of spec: TaskSpec) throws(RunnerError) -> RootTree {
-        RootTree(usesHost(spec) ? "/" : try lower(of: spec))
-    }
-
-    func user(of spec: TaskSpec) throws(RunnerError) -> ProcessUser {
-        let tree = try tree(of: spec)
-        return try spec.options.user.map { (wanted) throws(RunnerError) in
-            try tree.user(wanted)
-        } ?? .root
-    }
-
-    func searchPath(_ spec: TaskSpec) -> [String] {
-        let own = spec.environment.last { $0.hasPrefix("PATH=") }
-        return (own.map { String($0.dropFirst(5)) } ?? BundleWriter.path)
-            .split(separator: ":").map(String.init)
+    /// The directories in which a program is looked for, given the task's environment.
+    static func searchPath(_ environment: [String]) -> [String] {
+        let own = environment.last { $0.utf8.starts(with: "PATH=".utf8) }
+        return (own ?? "PATH=\(path)").utf8.dropFirst("PATH=".utf8.count)
+            .split(separator: UInt8(ascii: ":")).map { String(decoding: $0, as: UTF8.self) }
     }
 
     /// Writes `config.json`; the container's processes will live in `sandbox`.
     func write(
-        _ spec: TaskSpec, in sandbox: Sandbox, to paths: ContainerPaths
+        _ plan: ContainerPlan, in sandbox: Sandbox, to paths: ContainerPaths
     ) throws(ContainerFailure) {
         do {
-            let object = try document(spec, paths, sandbox)
+            let object = document(plan, paths, sandbox)
             let data = try JSONSerialization.data(withJSONObject: object)
             try Files.write(Array(data), to: "\(paths.bundle)/config.json")
-        } catch let failure as ContainerFailure {
-            throw failure
         } catch {
             throw ContainerFailure(code: 125, message: "\(error)")
         }
@@ -132,8 +84,9 @@ struct BundleWriter {
     // MARK: config.json
 
     private func document(
-        _ spec: TaskSpec, _ paths: ContainerPaths, _ sandbox: Sandbox
-    ) throws -> [String: Any] {
+        _ plan: ContainerPlan, _ paths: ContainerPaths, _ sandbox: Sandbox
+    ) -> [String: Any] {
+        let spec = plan.spec
         let rights = seccomp.rights(for: Capabilities.effective(spec.options))
         var linux: [String: Any] = [
             "namespaces": namespaces(spec, sandbox),
@@ -153,20 +106,21 @@ struct BundleWriter {
         ]
         // Without a group there is nothing that could hold a limit, and runtimes say nothing of it.
         if cgroups.isUsable {
-            linux["cgroupsPath"] = paths.group
+            linux["cgroupsPath"] =
+                spec.unnamedLimits.contains(.memory) ? paths.sharedGroup : paths.ownGroup
             linux["resources"] = resources(spec)
         }
         return [
-            "ociVersion": "1.0.2", "hostname": spec.options.hostname ?? "magpie",
+            "ociVersion": "1.0.2", "hostname": plan.hostname,
             "root": ["path": paths.rootfs, "readonly": spec.options.isRootReadOnly],
-            "process": try process(spec, paths.id), "mounts": try mounts(spec, paths),
+            "process": process(plan, paths.id), "mounts": mounts(plan, paths),
             "linux": linux.merging(userMappings(spec, sandbox)) { $1 },
             "annotations": rights.compiled.map { [SeccompFilter.annotation: $0] } ?? [:],
         ]
     }
 
-    private func process(_ spec: TaskSpec, _ id: ContainerID) throws(RunnerError) -> [String: Any] {
-        let user = try user(of: spec)
+    private func process(_ plan: ContainerPlan, _ id: ContainerID) -> [String: Any] {
+        let (spec, user) = (plan.spec, plan.account.user)
         let bounding = Capabilities.effective(spec.options)
         // As with podman: who is not root has the capabilities that were asked for by name alone.
         let added = spec.options.capabilitiesAdded
@@ -190,6 +144,9 @@ struct BundleWriter {
             "env": environment(spec, id, home: user.home), "noNewPrivileges": true,
             "capabilities": capabilities, "rlimits": rlimits(spec),
         ]
+        if spec.unnamedLimits.contains(.memory) {
+            description["oomScoreAdj"] = BundleWriter.unreservedOOMScore
+        }
         if let size = spec.options.terminal {
             description["consoleSize"] = ["height": Int(size.rows), "width": Int(size.columns)]
         }
@@ -226,8 +183,8 @@ struct BundleWriter {
     static func merge(_ settings: [String], _ others: [String]) -> [String] {
         var settings = settings
         for setting in others {
-            let name = setting.prefix { $0 != "=" } + "="
-            settings.removeAll { $0.hasPrefix(name) }
+            let name = Array(setting.utf8.prefix { $0 != UInt8(ascii: "=") }) + "=".utf8
+            settings.removeAll { $0.utf8.starts(with: name) }
             settings.append(setting)
         }
         return settings
@@ -257,17 +214,22 @@ struct BundleWriter {
     }
 
     private func resources(_ spec: TaskSpec) -> [String: Any] {
-        var memory: [String: Any] = ["limit": spec.resources.memoryBytes]
-        if cgroups.countsSwap { memory["swap"] = spec.resources.memoryBytes }
-        let period = 100_000
-        return [
-            "devices": [["allow": false, "access": "rwm"]], "memory": memory,
-            "cpu": [
-                "quota": BundleWriter.quota(of: spec.resources, period: period), "period": period,
-                "shares": max(2, Int(spec.resources.cpuMillis) * 1_024 / 1_000),
-            ],
-            "pids": ["limit": Int(spec.pidsMax)],
+        var cpu = ["shares": max(2, Int(spec.resources.cpuMillis) * 1_024 / 1_000)]
+        if !spec.unnamedLimits.contains(.cpu) {
+            let period = Int(Cgroups.period)
+            cpu["quota"] = BundleWriter.quota(of: spec.resources, period: period)
+            cpu["period"] = period
+        }
+        var resources: [String: Any] = [
+            "devices": [["allow": false, "access": "rwm"]], "cpu": cpu,
+            "pids": ["limit": Int(spec.pidsLimit)],
         ]
+        if !spec.unnamedLimits.contains(.memory) {
+            var memory = ["limit": spec.resources.memoryBytes]
+            if cgroups.countsSwap { memory["swap"] = spec.resources.memoryBytes }
+            resources["memory"] = memory
+        }
+        return resources
     }
 
     /// How much of a period a task may run; the kernel takes no less than a millisecond.

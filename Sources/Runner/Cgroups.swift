@@ -102,7 +102,7 @@ struct Cgroups: Sendable {
         return Cgroups.number("oom_kill", in: lines ?? "") ?? 0
     }
 
-    private func cpuMicroseconds(of group: String) -> UInt64? {
+    func cpuMicroseconds(of group: String) -> UInt64? {
         guard isUnified else {
             return text(group, "cpuacct", v1: "cpuacct.usage", v2: "")
                 .flatMap { UInt64($0) }.map { $0 / 1_000 }
@@ -131,7 +131,7 @@ struct Cgroups: Sendable {
         return (sums[isUnified ? "rbytes" : "Read"] ?? 0, sums[isUnified ? "wbytes" : "Write"] ?? 0)
     }
 
-    private static func number(_ name: String, in lines: String) -> UInt64? {
+    static func number(_ name: String, in lines: String) -> UInt64? {
         for line in lines.split(separator: "\n") {
             let words = line.split(separator: " ")
             if words.count == 2, words[0] == name { return UInt64(words[1]) }

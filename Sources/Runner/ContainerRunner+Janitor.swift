@@ -22,6 +22,7 @@ extension ContainerRunner {
             Files.names(in: "\(configuration.runDirectory)/exits"),
             Files.names(in: "\(configuration.dataDirectory)/layers"),
             cgroups.names(below: configuration.nodeGroup),
+            cgroups.names(below: configuration.sharedGroup),
         ]
         let found = Set(places.joined().compactMap { ContainerID($0) })
         for id in found.subtracting(known).sorted() {
@@ -65,7 +66,7 @@ extension ContainerRunner {
     private func removeOrphan(_ paths: ContainerPaths) {
         // After a start of the machine the layer is all there is: no runtime need be asked about it.
         if Files.exists(paths.runtime) || !processes(of: paths).isEmpty { destroy(paths) }
-        cgroups.remove(paths.group)
+        removeGroup(of: paths)
         Files.remove(paths.runtime)
         liftQuota(of: paths)
         do {

@@ -59,6 +59,8 @@ extension ContainerRunner {
             $0.program = process
             $0.guardLife = life
         }
+        tasks.adopt(paths)
+        hostRoot.adopt(id)
         watcher?.watch(id, log: paths.log, monitor: monitor)
         endEarlierCalls(in: paths)
         // A stream has ended for its program when the earlier daemon let go of it.

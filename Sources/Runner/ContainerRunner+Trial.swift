@@ -34,10 +34,11 @@ extension ContainerRunner {
         let spec = TaskSpec(command: ["true"])
         do {
             try prepare(paths)
-            try makeLayer(spec, paths)
+            let plan = try plan(spec, for: id)
+            try makeLayer(plan, paths)
             let sandbox = try openSandbox(spec, paths)
-            try bundles.write(spec, in: sandbox, to: paths)
-            try launch(spec, paths, sandbox)
+            try bundles.write(plan, in: sandbox, to: paths)
+            try launch(plan, paths, sandbox)
             return true
         } catch let failure as ContainerFailure {
             // An operator's root file system need not have that program; a runtime that looks for it works.

@@ -16,6 +16,11 @@ package final class ContainerRunner: @unchecked Sendable {
     let bundles: BundleWriter
     let guardian: Guard
     let quota: DiskQuota
+    let hostRoot: HostRootfs
+    let tasks: TaskPool
+    let meter = UseMeter()
+    /// Taken while all containers are measured, so that a slow measurement does not pile up.
+    let measuring = DispatchSemaphore(value: 1)
     /// The images of this node.
     package let images: ImageStore
     let tell: AsyncStream<(ContainerID, ContainerEvent)>.Continuation
@@ -90,7 +95,8 @@ package final class ContainerRunner: @unchecked Sendable {
         } else {
             self.images = try ContainerRunner.openImages(in: configuration.dataDirectory)
         }
-        try HostRootfs.makeSkeleton(at: "\(configuration.dataDirectory)/host-rootfs")
+        hostRoot = try HostRootfs(directory: "\(configuration.dataDirectory)/host-rootfs")
+        tasks = TaskPool(configuration, cgroups: cgroups)
         let watcher = try Watcher(
             exits: "\(configuration.runDirectory)/exits",
             handlers: Watcher.Handlers(
@@ -126,6 +132,15 @@ package final class ContainerRunner: @unchecked Sendable {
 
     /// Whose node it is, when it is not root's.
     package var ordinaryUser: OrdinaryUser? { configuration.ordinaryUser }
+
+    /// The root file system of tasks without an image; builds it unless it is up to date.
+    ///
+    /// Call it after `recover()`. The first call takes a moment, which a task then need not wait.
+    @discardableResult
+    package func prepareHostRoot() throws(RunnerError) -> String {
+        if let rootfs = configuration.rootfs { return rootfs }
+        return try hostRoot.acquire(for: nil)
+    }
 
     /// Performs a command; returns at once.
     package func perform(_ id: ContainerID, _ command: ContainerCommand) {

@@ -64,7 +64,7 @@ package enum Files {
             return []
         }
         var bytes: [UInt8] = []
-        var buffer = [UInt8](repeating: 0, count: 64 << 10)
+        var buffer = [UInt8](repeating: 0, count: min(limit, 64 << 10))
         while bytes.count < limit {
             let wanted = min(buffer.count, limit - bytes.count)
             let count = pread(descriptor, &buffer, wanted, start + off_t(bytes.count))
@@ -133,10 +133,10 @@ enum Programs {
             guard Files.isExecutable(wanted) else {
                 throw RunnerError("the container runtime \(wanted) is not an executable file")
             }
-            return wanted
+            return try RuntimeVersion.firstUsable(of: [wanted])
         }
-        if let crun = try? find("crun", package: "crun") { return crun }
-        if let runc = try? find("runc", package: "runc") { return runc }
+        let installed = ["crun", "runc"].compactMap { locate($0, in: searchPath) }
+        if !installed.isEmpty { return try RuntimeVersion.firstUsable(of: installed) }
         throw RunnerError(
             "no container runtime: crun is missing; install it with: apt-get install crun "
                 + "(or start with --no-tasks for a node that runs nothing)")

@@ -78,6 +78,8 @@ final class ProgramCall: CallEndpoint {
                 theirs.append(input.reader)
                 (source, ends.input) = (input.reader, input.writer)
             }
+            // The program's user opens them again as `/dev/stdout` and the like.
+            for pipe in theirs { fchmod(pipe, 0o666) }
             ends.witness = try spawn(
                 arguments + ["\(paths.id)"], source, output.writer, errors.writer)
             return ends

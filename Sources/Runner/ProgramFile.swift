@@ -11,7 +11,7 @@ struct ProgramFile {
     private static let interpretersMax = 5
 
     /// What is wrong with a program, in words; `nil` when nothing is, as far as can be seen.
-    func problem(of path: String, mounts: [String]) -> String? {
+    func problem(of path: String) -> String? {
         var program = path
         for _ in 0..<ProgramFile.interpretersMax {
             guard let head = tree.read(program, limit: ProgramFile.headSizeBytes) else {
@@ -19,7 +19,7 @@ struct ProgramFile {
             }
             if head.starts(with: [0x7F, 0x45, 0x4C, 0x46]) {
                 return Self.kernelKnowsMore
-                    ? nil : ElfHead(bytes: head).problem(of: program, in: tree, mounts: mounts)
+                    ? nil : ElfHead(bytes: head).problem(of: program, in: tree)
             }
             guard head.starts(with: Array("#!".utf8)) else {
                 return Self.kernelKnowsMore
@@ -28,14 +28,16 @@ struct ProgramFile {
             let line = head.prefix(ProgramFile.lineSizeBytes).dropFirst(2).prefix {
                 $0 != UInt8(ascii: "\n")
             }
-            let words = String(decoding: line, as: UTF8.self).split(whereSeparator: \.isWhitespace)
-            guard let interpreter = words.first.map(String.init) else {
+            // The kernel splits at spaces and tabs alone: a carriage return is part of the name.
+            guard let word = line.split(whereSeparator: { $0 == 0x20 || $0 == 0x09 }).first else {
                 return "\(program): names no interpreter behind #! (exec format error)"
             }
+            guard word.last != UInt8(ascii: "\r") else {
+                return "\(program): has Windows (CRLF) line ends; convert it with dos2unix"
+            }
+            let interpreter = String(decoding: word, as: UTF8.self)
             guard let entry = tree.entry(interpreter) else {
-                // A link may lead into what is mounted: only the runtime can tell.
-                return !mounts.isEmpty
-                    ? nil : "\(program): its interpreter \(interpreter) is not in the container"
+                return "\(program): its interpreter \(interpreter) is not in the container"
             }
             guard entry.isFile, entry.mode & 0o111 != 0 else {
                 return "\(program): its interpreter \(interpreter) can't be executed"
@@ -59,28 +61,31 @@ struct ElfHead {
     let bytes: [UInt8]
 
     /// What is wrong with the program, in words; `nil` when nothing is, as far as can be seen.
-    func problem(of program: String, in tree: RootTree, mounts: [String]) -> String? {
+    func problem(of program: String, in tree: RootTree) -> String? {
         guard let machine = number(at: 18, size: 2) else { return nil }
         guard Self.machines.contains(machine) else {
             return "\(program): made for another processor (exec format error)"
         }
-        guard mounts.isEmpty, let loader, tree.entry(loader) == nil else { return nil }
+        guard let loader, tree.entry(loader) == nil else { return nil }
         return "\(program): the loader \(loader) that it needs is not in the container"
     }
 
     /// The program that the kernel starts in place of this one, if it is dynamically linked.
     private var loader: String? {
-        // 64 bits, the lowest byte first: the others are left to the runtime.
-        guard bytes.count > 64, bytes[4] == 2, bytes[5] == 1,
-            let begin = number(at: 32, size: 8), let size = number(at: 54, size: 2),
-            let count = number(at: 56, size: 2), size >= 56, begin < bytes.count
+        // The lowest byte first: the others are left to the runtime.
+        guard bytes.count > 64, bytes[5] == 1 else { return nil }
+        // Where the fields are depends on the size of an address. Source: elf(5).
+        let word = bytes[4] == 2 ? 8 : 4
+        guard let begin = number(at: 24 + word, size: word),
+            let size = number(at: 30 + 3 * word, size: 2),
+            let count = number(at: 32 + 3 * word, size: 2), size >= 7 * word, begin < bytes.count
         else { return nil }
         for index in 0..<min(count, 64) {
             let header = Int(begin) + Int(index * size)
             guard let kind = number(at: header, size: 4) else { return nil }
             guard kind == Self.loaderHeader else { continue }
-            guard let offset = number(at: header + 8, size: 8),
-                let length = number(at: header + 32, size: 8), offset < bytes.count,
+            guard let offset = number(at: header + word, size: word),
+                let length = number(at: header + 4 * word, size: word), offset < bytes.count,
                 length < bytes.count, Int(offset + length) <= bytes.count
             else { return nil }
             let name = bytes[Int(offset)..<Int(offset + length)].prefix { $0 != 0 }

@@ -39,10 +39,9 @@ struct ProgramSpecification {
         guard place.hasPrefix("/"), tree.entry(place)?.isDirectory == true else {
             throw RunnerError("the working directory \(place) is none in the container")
         }
-        let path = environment.last { $0.hasPrefix("PATH=") }?.dropFirst(5) ?? ""
         try BundleWriter.find(
             program.command.first ?? "", in: tree, by: user, at: place,
-            path: path.split(separator: ":").map(String.init))
+            path: BundleWriter.searchPath(environment))
         description["args"] = program.command
         description["env"] = environment
         description["cwd"] = place

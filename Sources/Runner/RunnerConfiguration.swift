@@ -120,6 +120,8 @@ package struct RunnerConfiguration: Sendable {
 
     /// The node's control group.
     var nodeGroup: String { "/magpie-\(groupName)" }
+    /// The cgroup of all tasks that did not name their memory.
+    var sharedGroup: String { "\(nodeGroup)/shared" }
 }
 
 /// Why the runner could not do something: subject, operation and cause, for people.

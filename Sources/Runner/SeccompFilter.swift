@@ -18,7 +18,7 @@ struct SeccompFilter {
     /// How long a program may be, in bytes: the kernel takes 4,096 instructions.
     private static let sizeBytesMax = 4_096 * 8
 
-    /// Compiles the `linux.seccomp` object of an OCI configuration for this machine's architecture.
+    /// Compiles the `linux.seccomp` object of an OCI configuration for the architectures that it names.
     ///
     /// System calls that the library does not know are left out, as runtimes do.
     ///
@@ -29,6 +29,12 @@ struct SeccompFilter {
             let context = seccomp_init(action)
         else { return nil }
         defer { seccomp_release(context) }
+        for name in object["architectures"] as? [String] ?? [] {
+            let token = seccomp_arch_resolve_name(name.dropFirst("SCMP_ARCH_".count).lowercased())
+            guard token != 0, [0, -EEXIST].contains(seccomp_arch_add(context, token)) else {
+                return nil
+            }
+        }
         for rule in object["syscalls"] as? [[String: Any]] ?? [] {
             guard SeccompFilter.add(rule, to: context) else { return nil }
         }

@@ -1,9 +1,6 @@
 import Foundation
 
-/// podman's seccomp profile, reduced to this machine's architecture and a task's capabilities.
-///
-/// Naming the native architecture alone saves more than half of the time that the runtime takes
-/// to compile the filter.
+/// podman's seccomp profile, reduced to this machine's architectures and a task's capabilities.
 final class SeccompProfile: @unchecked Sendable {
     private let action: String
     private let errno: Any?
@@ -58,7 +55,7 @@ final class SeccompProfile: @unchecked Sendable {
             return rule
         }
         var object: [String: Any] = [
-            "defaultAction": action, "architectures": [SeccompProfile.architecture.oci],
+            "defaultAction": action, "architectures": SeccompProfile.architecture.oci,
             "syscalls": kept.map { rule in
                 rule.filter { ["names", "action", "args", "errnoRet"].contains($0.key) }
                     .filter { !($0.value is NSNull) && !(($0.value as? [Any])?.isEmpty ?? false) }
@@ -82,8 +79,12 @@ final class SeccompProfile: @unchecked Sendable {
     }
 
     #if arch(arm64)
-        private static let architecture = (go: "arm64", oci: "SCMP_ARCH_AARCH64")
+        private static let architecture = (
+            go: "arm64", oci: ["SCMP_ARCH_AARCH64", "SCMP_ARCH_ARM"]
+        )
     #else
-        private static let architecture = (go: "amd64", oci: "SCMP_ARCH_X86_64")
+        private static let architecture = (
+            go: "amd64", oci: ["SCMP_ARCH_X86_64", "SCMP_ARCH_X86", "SCMP_ARCH_X32"]
+        )
     #endif
 }

@@ -21,7 +21,7 @@ enum Spawner {
     /// that died at the wrong moment.
     static func run(
         _ path: String, _ arguments: [String], within limit: Duration = stepTimeMax,
-        witness: Int32 = -1
+        witness: Int32 = -1, path searchPath: [String]? = nil
     ) throws(RunnerError) -> Result {
         let (reader, writer) = try pipe()
         defer { close(reader) }
@@ -29,7 +29,8 @@ enum Spawner {
         do {
             defer { close(writer) }
             id = try spawn(
-                path, arguments, directory: nil, output: writer, inherited: -1, environment: [])
+                path, arguments, directory: nil, output: writer, inherited: -1,
+                environment: searchPath.map { ["PATH=" + $0.joined(separator: ":")] } ?? [])
         }
         var input = BoundedReader(reader, within: limit, witness: witness)
         var output = ""
@@ -61,8 +62,7 @@ enum Spawner {
         var id: pid_t = 0
         var argv: [UnsafeMutablePointer<CChar>?] = ([path] + arguments).map { strdup($0) }
         var envp: [UnsafeMutablePointer<CChar>?] =
-            (["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"] + environment)
-            .map { strdup($0) }
+            BundleWriter.merge(["PATH=\(BundleWriter.path)"], environment).map { strdup($0) }
         argv.append(nil)
         envp.append(nil)
         defer { for pointer in argv + envp { free(pointer) } }

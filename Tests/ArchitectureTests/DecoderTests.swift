@@ -76,7 +76,7 @@ import Testing
         "Sources/Gossip/StreamStanding.swift": "Gossip.Envelope",
         "Sources/Model/ContainerOptions+WireCodable.swift": "TaskSpec.self",
         "Sources/Model/TaskSpec+WireCodable.swift": "TaskSpec.self",
-        "Sources/Runner/ContainerRunner+Lifecycle.swift": "",
+        "Sources/Runner/ContainerRunner+Launch.swift": "",
         "Sources/Runner/ContainerRunner+Usage.swift": "",
         "Sources/Runner/Images/ImageCatalog.swift": "",
         "Sources/Runner/Images/ImageConfiguration.swift": "Runner.ImageConfiguration",

@@ -46,7 +46,7 @@ import Testing
                 let fill = "\(wait); head -c 100M /dev/zero > /home/x; exit 1"
                 try await bench.start(hog, TaskSpec(command: ["sh", "-c", fill]))
                 let program = try #require(bench.runner.program(of: bench.paths(hog)))
-                try Files.write([], to: "/proc/\(program)/root/tmp/go")
+                try Files.write([], to: "/proc/\(program)/root/dev/shm/go")
                 #expect(try await bench.end(of: hog) == .failed(ContainerRunner.endUnwritten))
                 try await bench.leavesNothing(hog)
                 // With room again a monitor that dies is what it was: a loss.
@@ -68,14 +68,14 @@ import Testing
             } _: { bench in
                 let id = bench.newID()
                 let script = """
-                    await() { until [ -e /tmp/$1 ]; do sleep 0.05; done; }
+                    await() { until [ -e /dev/shm/$1 ]; do sleep 0.05; done; }
                     await write; seq 150000; await end; exit 5
                     """
                 try await bench.start(id, TaskSpec(command: ["sh", "-c", script]))
                 let program = try #require(bench.runner.program(of: bench.paths(id)))
                 var count = 0
                 while (try? Files.write([], to: "\(disk)/\(count)")) != nil { count += 1 }
-                try Files.write([], to: "/proc/\(program)/root/tmp/write")
+                try Files.write([], to: "/proc/\(program)/root/dev/shm/write")
                 func last() async -> LogChunk? {
                     await bench.runner.readLog(id, from: .lastLines(1, of: nil), waitAtMost: .zero)
                 }
@@ -87,7 +87,7 @@ import Testing
                     RunnerBench.diskUse(of: bench.paths(id).log)
                         <= RunnerConfiguration.logSizeBytesMin + (64 << 10)
                 }
-                try Files.write([], to: "/proc/\(program)/root/tmp/end")
+                try Files.write([], to: "/proc/\(program)/root/dev/shm/end")
                 #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 5)))
                 #expect(!Files.exists(bench.paths(id).endedMark))
                 #expect(await last()?.isEnd == true)

@@ -15,8 +15,9 @@ struct ProcessTests {
     }
 
     @Test(arguments: [
-        Identity(user: "0", output: "0 0 0 /root"), Identity(user: "12345", output: "12345 0 0 /"),
-        Identity(user: "12345:54321", output: "12345 54321 54321 /"),
+        Identity(user: "0", output: "0 0 0 /root"),
+        Identity(user: "12345", output: "12345 0 0 /home/user12345"),
+        Identity(user: "12345:54321", output: "12345 54321 54321 /home/user12345"),
         Identity(user: "fox", output: "4242 4343 4343 4444 /home/fox"),
         Identity(user: "4242", output: "4242 4343 4343 4444 /home/fox"),
         Identity(user: "fox:hounds", output: "4242 4444 4444 /home/fox"),

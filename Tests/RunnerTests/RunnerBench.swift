@@ -223,7 +223,7 @@ extension ContainerEvent {
     var isEnd: Bool {
         switch self {
         case .created, .started, .noted, .used, .stopped: false
-        case .exited, .failed, .vanished: true
+        case .exited, .failed, .vanished, .declined: true
         }
     }
 }

@@ -1,0 +1,64 @@
+import Model
+
+/// Where one container keeps its things.
+struct ContainerPaths: Sendable {
+    let id: ContainerID
+    /// Bundle, sockets and marks; below the run directory.
+    let bundle: String
+    /// The writable layer.
+    let layer: String
+    /// The log's segments.
+    var log: String
+    var exits: String
+    /// What the runtime notes of it.
+    let runtime: String
+    /// Its cgroup if it named its memory.
+    let ownGroup: String
+    /// Its cgroup otherwise.
+    let sharedGroup: String
+
+    init(_ id: ContainerID, _ configuration: RunnerConfiguration) {
+        self.id = id
+        bundle = "\(configuration.runDirectory)/bundles/\(id)"
+        layer = "\(configuration.dataDirectory)/layers/\(id)"
+        log = "\(configuration.dataDirectory)/logs/\(id)"
+        exits = "\(configuration.runDirectory)/exits"
+        runtime = "\(configuration.runDirectory)/runtime/\(id)"
+        ownGroup = "\(configuration.nodeGroup)/\(id)"
+        sharedGroup = "\(configuration.sharedGroup)/\(id)"
+    }
+
+    /// Its cgroup once it is made. The kernel is asked, so this also holds without a bundle.
+    var group: String { Cgroups.exists(sharedGroup) ? sharedGroup : ownGroup }
+    /// The group above it, that of the node.
+    var parentGroup: String { ownGroup.split(separator: "/").first.map { "/\($0)" } ?? "/" }
+    var exitFile: String { "\(exits)/\(id)" }
+    /// Where the bundle is while it is removed.
+    var removedBundle: String { "\(bundle).removed" }
+    var rootfs: String { "\(bundle)/rootfs" }
+    /// Where the launcher pins the root file system that a task asked for, below the writable layer.
+    var lower: String { "\(bundle)/lower" }
+    /// Where it pins a volume, counted from 0.
+    func volume(_ index: Int) -> String { "\(bundle)/volume-\(index)" }
+    /// Made before the runtime is asked to start the program.
+    var startedMark: String { "\(bundle)/started" }
+    /// The pipe at which a container that was made waits for its start; the runtime removes it then.
+    var startGate: String { "\(runtime)/exec.fifo" }
+    /// Where a later daemon puts that pipe, so that nobody lets the program go any more.
+    var closedGate: String { "\(runtime)/exec.closed" }
+    var failureMark: String { "\(bundle)/failure" }
+    /// Says why the node was about to end the container, if it was: an `EndCause`.
+    var endCauseFile: String { "\(bundle)/end-cause" }
+    var endedMark: String { "\(log)/ended" }
+    var pidFile: String { "\(bundle)/pid" }
+    var monitorPidFile: String { "\(bundle)/conmon.pid" }
+    var sandboxFile: String { "\(bundle)/sandbox" }
+    /// Where the runtime writes its own warnings and errors, apart from the program's output.
+    var runtimeLog: String { "\(bundle)/runtime.log" }
+    /// The number of the project that limits the writable layer, if one does.
+    var projectFile: String { "\(layer)/project" }
+    /// Says what the program reads, when it reads something: a `TaskInput.Kind`.
+    var inputMark: String { "\(bundle)/input" }
+    /// The number of the signal with which the image asks its program to end, if it names one.
+    var stopSignalFile: String { "\(bundle)/stop-signal" }
+}

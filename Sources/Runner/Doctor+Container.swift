@@ -1,0 +1,98 @@
+import CShims
+import Glibc
+import Model
+
+/// Runs a real container, which shows what no look at files can: that tasks run here.
+extension Doctor {
+    /// What the container prints when all is well.
+    private static let success = "a container ran, and its read-only mounts are read-only"
+
+    /// `test -w` fails on a read-only mount even for root, and changes nothing in `/usr`.
+    private static let script = """
+        if test -w /usr; then echo "/usr is writable in a container"; exit 1; fi
+        if (: > /mnt/probe) 2>/dev/null; then echo "a read-only volume is writable"; exit 1; fi
+        echo '\(success)'
+        """
+
+    /// How long the container may take.
+    private static let trialTimeMax: Duration = .seconds(90)
+
+    /// Runs a container in a child process, which may have to enter a user namespace first.
+    ///
+    /// - Parameters:
+    ///   - directory: The node's data directory; the trial uses a folder on the same file system.
+    ///   - runtime: The runtime that the operator chose, if any.
+    ///   - arguments: The arguments that make this program call `runContainer` in a folder.
+    /// - Returns: The finding on containers.
+    package static func tryContainer(
+        for directory: String, runtime: String?, arguments: (_ folder: String) -> [String]
+    ) -> Finding {
+        func finding(_ level: Level, _ message: String) -> Finding {
+            Finding(subject: "container", level: level, message: message)
+        }
+        let temporary = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
+        guard let folder = [existing(directory), temporary].lazy.compactMap(makeFolder).first else {
+            return finding(.error, "cannot make a folder in \(directory) or \(temporary)")
+        }
+        defer { Files.remove(folder) }
+        do {
+            let chosen = try Programs.runtime(runtime)
+            let result = try Spawner.run(
+                Files.realPath("/proc/self/exe"), arguments(folder) + ["--runtime", chosen],
+                within: trialTimeMax + Spawner.stepTimeMax, path: Programs.searchPath)
+            let text = result.output.split(separator: "\n").joined(separator: "; ")
+            let message = "\(RuntimeVersion.describe(chosen)): \(text)"
+            return finding(result.code == 0 && text.hasSuffix(success) ? .ok : .error, message)
+        } catch {
+            return finding(.error, "\(error)")
+        }
+    }
+
+    /// Runs the trial container with an empty folder as data directory, and removes it again.
+    ///
+    /// - Returns: The container's output.
+    /// - Throws: `RunnerError` that says why it did not run, or what it found.
+    package static func runContainer(in folder: String, runtime: String?) async throws -> String {
+        let volume = "\(folder)/volume"
+        try Files.makeDirectory(volume, mode: 0o755)
+        let configuration = try RunnerConfiguration(
+            dataDirectory: folder, nodeName: "doctor", runtime: runtime, volumesAllowed: [volume])
+        let runner = try ContainerRunner(configuration: configuration)
+        defer {
+            runner.shutdown()
+            runner.purge()
+        }
+        var spec = TaskSpec(command: ["sh", "-c", script])
+        spec.unnamedLimits = .all
+        spec.volumes = [VolumeMount(source: volume, target: "/mnt", isReadOnly: true)]
+        var generator = SystemRandomNumberGenerator()
+        let task = TaskID(at: WallTime(milliseconds: 0), using: &generator)
+        let id = ContainerID(task: task, token: .zero)
+        // The guard ends the container if it hangs.
+        runner.arm(until: Instant(nanoseconds: magpie_boottime()) + trialTimeMax)
+        runner.perform(id, .create(spec))
+        for await (_, event) in runner.events {
+            switch event {
+            case .created: runner.perform(id, .start)
+            case .started, .noted, .used, .stopped: break
+            case .failed(let failure): throw RunnerError(failure.message)
+            case .vanished(let reason), .declined(let reason): throw RunnerError(reason)
+            case .exited(let status):
+                let log = await runner.readLog(id, from: .at(.beginning), waitAtMost: .seconds(5))
+                let output = String(decoding: (log?.entries ?? []).flatMap(\.bytes), as: UTF8.self)
+                guard status.code == 0 else {
+                    throw RunnerError("the container exited with \(status.code): \(output)")
+                }
+                return output
+            }
+        }
+        throw RunnerError("the container was not run")
+    }
+
+    private static func makeFolder(in parent: String) -> String? {
+        var template = Array("\(parent)/.magpie-doctor-XXXXXX".utf8CString)
+        return template.withUnsafeMutableBufferPointer { buffer in
+            buffer.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }
+        }
+    }
+}

@@ -1,0 +1,68 @@
+import Glibc
+
+/// The settings of the cgroups above containers, which no runtime manages.
+extension Cgroups {
+    /// The scheduler's period, in microseconds.
+    static let period: UInt64 = 100_000
+
+    /// Whether a cgroup exists.
+    static func exists(_ group: String) -> Bool {
+        ["", "/memory", "/pids"].contains { Files.exists("\(root)\($0)\(group)") }
+    }
+
+    /// A group's CPU weight, in the unit of this cgroup version.
+    func cpuWeight(of group: String) -> UInt64? {
+        text(group, "cpu", v1: "cpu.shares", v2: "cpu.weight").flatMap { UInt64($0) }
+    }
+
+    /// The memory of a group that the kernel cannot reclaim by dropping cache, in bytes.
+    func workingMemory(of group: String) -> UInt64? {
+        guard let lines = text(group, "memory", v1: "memory.stat", v2: "memory.stat") else {
+            return nil
+        }
+        return (isUnified ? ["anon", "shmem"] : ["total_rss", "total_shmem"])
+            .reduce(0) { $0 &+ (Cgroups.number($1, in: lines) ?? 0) }
+    }
+
+    func setCPUWeight(_ weight: UInt64, of group: String) {
+        let range: ClosedRange<UInt64> = isUnified ? 1...10_000 : 2...262_144
+        let value = min(max(weight, range.lowerBound), range.upperBound)
+        set(group, "cpu", isUnified ? "cpu.weight" : "cpu.shares", to: "\(value)")
+    }
+
+    /// Limits a group to thousandths of a core; `nil` lifts the limit.
+    func setCPULimit(millis: UInt64?, of group: String) {
+        let quota = millis.map { "\($0 * Cgroups.period / 1_000)" }
+        if isUnified {
+            set(group, "cpu", "cpu.max", to: "\(quota ?? "max") \(Cgroups.period)")
+        } else {
+            set(group, "cpu", "cpu.cfs_quota_us", to: quota ?? "-1")
+        }
+    }
+
+    /// Limits a group's memory, swap included; returns 0 or the error number.
+    func setMemoryLimit(_ bytes: UInt64, of group: String, from current: UInt64) -> Int32 {
+        guard !isUnified else {
+            set(group, "memory", "memory.swap.max", to: "0")
+            return set(group, "memory", "memory.max", to: "\(bytes)")
+        }
+        // The limit with swap may never be below the one without.
+        if bytes > current { set(group, "memory", "memory.memsw.limit_in_bytes", to: "\(bytes)") }
+        let status = set(group, "memory", "memory.limit_in_bytes", to: "\(bytes)")
+        if status == 0, bytes < current {
+            set(group, "memory", "memory.memsw.limit_in_bytes", to: "\(bytes)")
+        }
+        return status
+    }
+
+    @discardableResult
+    private func set(
+        _ group: String, _ controller: String, _ name: String, to text: String
+    ) -> Int32 {
+        let hierarchy = isUnified ? Cgroups.root : "\(Cgroups.root)/\(controller)"
+        let file = open("\(hierarchy)\(group)/\(name)", O_WRONLY | O_CLOEXEC)
+        guard file >= 0 else { return errno }
+        defer { close(file) }
+        return Glibc.write(file, text, text.utf8.count) < 0 ? errno : 0
+    }
+}

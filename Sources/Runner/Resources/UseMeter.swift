@@ -1,0 +1,87 @@
+import Foundation
+import Glibc
+package import Model
+
+/// Turns the running containers' CPU counters into rates.
+final class UseMeter: @unchecked Sendable {
+    /// A container's counters at one moment.
+    struct Reading {
+        var cpuMicroseconds: UInt64 = 0
+        /// Without reclaimable cache.
+        var memoryBytes: UInt64 = 0
+    }
+
+    private let lock = NSLock()
+    private var previous: [ContainerID: (time: ContinuousClock.Instant, cpu: UInt64)] = [:]
+
+    /// A rate is taken over at least this long, so that a program's start-up does not count as load.
+    private static let windowMin: Duration = .seconds(1)
+
+    /// A container's program starts. One of an earlier daemon is known from its first reading on.
+    func begin(_ container: ContainerID, at now: ContinuousClock.Instant) {
+        lock.withLock { previous[container] = (now, 0) }
+    }
+
+    /// Forgets a container.
+    func end(_ container: ContainerID) { lock.withLock { previous[container] = nil } }
+
+    /// What a container has used since its previous reading.
+    func use(
+        of container: ContainerID, _ reading: Reading, at now: ContinuousClock.Instant
+    ) -> MeasuredUse {
+        let cpu = reading.cpuMicroseconds
+        let before = lock.withLock { previous.updateValue((now, cpu), forKey: container) }
+        let millis = before.map { before in
+            let window = max(now - before.time, UseMeter.windowMin) / .milliseconds(1)
+            return UInt32(clamping: (cpu - min(cpu, before.cpu)) / UInt64(window))
+        }
+        return MeasuredUse(
+            container: container,
+            resources: Resources(cpuMillis: millis ?? 0, memoryBytes: reading.memoryBytes))
+    }
+}
+
+extension ContainerRunner {
+    /// Measures all running containers on a thread of its own; calls `handler` only if any runs.
+    package func measureAll(_ handler: @escaping @Sendable ([MeasuredUse]) -> Void) {
+        let running = lock.withLock { entries.filter { $1.isStarted && !$1.hasEnded }.keys }
+        guard !running.isEmpty, measuring.wait(timeout: .now()) == .success else { return }
+        let containers = running.sorted().map { ContainerPaths($0, configuration) }
+        pool.async { [self] in
+            let readings =
+                cgroups.isUsable ? containers.map(reading(of:)) : readingsByProcess(containers)
+            let uses = zip(containers, readings).map { meter.use(of: $0.id, $1, at: .now) }
+            // One that was removed meanwhile is not to be remembered.
+            for paths in containers where entry(paths.id) == nil { meter.end(paths.id) }
+            measuring.signal()
+            handler(uses)
+        }
+    }
+
+    private func reading(of paths: ContainerPaths) -> UseMeter.Reading {
+        let group = paths.group
+        return UseMeter.Reading(
+            cpuMicroseconds: cgroups.cpuMicroseconds(of: group) ?? 0,
+            memoryBytes: cgroups.workingMemory(of: group) ?? 0)
+    }
+
+    /// Without cgroups: one pass over all processes, summed by PID namespace.
+    private func readingsByProcess(_ containers: [ContainerPaths]) -> [UseMeter.Reading] {
+        let namespaces = containers.map { recordedSandbox(of: $0)?.namespace ?? 0 }
+        var sums = Dictionary(namespaces.map { ($0, UseMeter.Reading()) }) { first, _ in first }
+        let page = UInt64(sysconf(Int32(_SC_PAGESIZE)))
+        for process in Files.names(in: "/proc").compactMap({ pid_t($0) }) {
+            var status = stat()
+            guard stat("/proc/\(process)/ns/pid", &status) == 0,
+                var sum = sums[UInt64(status.st_ino)], let usage = ProcessUsage(process)
+            else { continue }
+            // Source: proc_pid_statm(5); resident pages, then those of them that files back.
+            let pages = (Files.text("/proc/\(process)/statm") ?? "").split(separator: " ")
+                .compactMap { UInt64($0) }
+            sum.cpuMicroseconds &+= usage.cpuMicroseconds
+            if pages.count > 2 { sum.memoryBytes &+= (pages[1] - min(pages[1], pages[2])) * page }
+            sums[UInt64(status.st_ino)] = sum
+        }
+        return namespaces.map { sums[$0] ?? UseMeter.Reading() }
+    }
+}

@@ -1,0 +1,114 @@
+import Foundation
+import Glibc
+import Model
+
+/// The root file system of tasks without an image: the host's programs, and none of its secrets.
+///
+/// It is a skeleton with a copy of the public settings in `/etc`; `/usr` is mounted into it. A
+/// skeleton never changes, because containers use it as their lower layer. When the host's settings
+/// change, the next task gets a new one, and the old one goes with its last container.
+final class HostRootfs: @unchecked Sendable {
+    private struct Skeleton {
+        let name: String
+        let sources: FileStamps
+    }
+
+    private let directory: String
+    private let host: String
+    /// Held while a skeleton is checked or built.
+    private let building = NSLock()
+    private var links: SettingsLinks?
+    private var current: Skeleton?
+    private let lock = NSLock()
+    /// The skeletons that each container may be using.
+    private var users: [ContainerID: [String]] = [:]
+
+    private static let directories = [
+        "dev", "etc", "home", "mnt", "opt", "proc", "root", "run", "srv", "sys", "tmp", "usr",
+        "var", "var/tmp",
+    ]
+
+    /// Package databases and caches that programs in `/usr` link to. They hold no secrets.
+    private static let packageData = [
+        "aspell", "ca-certificates", "dictionaries-common", "ghc", "ghostscript", "ispell", "texmf",
+    ].map { "/var/lib/\($0)" }
+
+    /// The host's directories that are mounted read-only, each at its own path.
+    static var binds: [String] { ["/usr"] + packageData.filter(Files.isDirectory) }
+
+    /// Keeps skeletons in `directory`; `host` is the prefix of the host's paths, for tests.
+    init(directory: String, host: String = "") throws(RunnerError) {
+        self.directory = directory
+        self.host = host
+        try Files.makeDirectory(directory, mode: 0o755)
+    }
+
+    /// The path of an up-to-date skeleton, kept until the container is released.
+    ///
+    /// - Throws: `RunnerError` when the disk takes no new skeleton.
+    func acquire(for container: ContainerID?) throws(RunnerError) -> String {
+        building.lock()
+        defer { building.unlock() }
+        if links?.isCurrent != true {
+            links = SettingsLinks(host: host)
+            current = nil
+        }
+        let valid = current.flatMap { $0.sources.areCurrent ? $0 : nil }
+        let skeleton = if let valid { valid } else { try build(linked: links?.targets ?? []) }
+        current = skeleton
+        if let container { lock.withLock { users[container] = [skeleton.name] } }
+        if valid == nil { removeUnused(except: skeleton.name) }
+        return "\(directory)/\(skeleton.name)"
+    }
+
+    /// Keeps all existing skeletons for a container of an earlier daemon, which may use any of them.
+    func adopt(_ container: ContainerID) {
+        let names = Files.names(in: directory)
+        lock.withLock { users[container] = names }
+    }
+
+    /// The container is gone. An outdated skeleton is removed when the next one is built.
+    func release(_ container: ContainerID) {
+        lock.withLock { users[container] = nil }
+    }
+
+    private func removeUnused(except kept: String) {
+        let used = lock.withLock { Set(users.values.joined()) }
+        for name in Files.names(in: directory) where name != kept && !used.contains(name) {
+            Files.remove("\(directory)/\(name)")
+        }
+    }
+
+    private func build(linked: [String]) throws(RunnerError) -> Skeleton {
+        let name = ".\(String(UInt64.random(in: 0...(.max)), radix: 16))"
+        let path = "\(directory)/\(name)"
+        do {
+            try makeDirectories(in: path)
+            var copy = SettingsCopy(host: host, destination: path)
+            try copy.add(listed: PublicSettings.paths(on: host), linked: linked)
+            // Each task gets its own where it has a network; some programs want one regardless.
+            try Files.write([], to: "\(path)/etc/resolv.conf")
+            chmod("\(path)/etc/resolv.conf", 0o644)
+            symlink("../proc/self/mounts", "\(path)/etc/mtab")
+            return Skeleton(name: name, sources: copy.sources)
+        } catch {
+            Files.remove(path)
+            throw error
+        }
+    }
+
+    private func makeDirectories(in path: String) throws(RunnerError) {
+        for name in HostRootfs.directories + HostRootfs.binds {
+            try Files.makeDirectory("\(path)/\(name)", mode: 0o755)
+        }
+        for name in ["tmp", "var/tmp"] where chmod("\(path)/\(name)", 0o1777) != 0 {
+            throw Files.failure("set the mode of", "\(path)/\(name)")
+        }
+        for name in ["bin", "sbin", "lib", "lib32", "lib64", "libx32"]
+        where Files.exists("\(host)/usr/\(name)") {
+            guard symlink("usr/\(name)", "\(path)/\(name)") == 0 else {
+                throw Files.failure("make", "\(path)/\(name)")
+            }
+        }
+    }
+}

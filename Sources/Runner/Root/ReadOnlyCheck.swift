@@ -1,0 +1,67 @@
+/// Verifies that a container's read-only mounts are read-only, before its program starts.
+///
+/// A runtime that does not know a mount option ignores it: crun before 1.4 leaves `rro` mounts
+/// writable.
+struct ReadOnlyCheck {
+    private struct Line {
+        let point: [String]
+        let isReadOnly: Bool
+        let type: String
+    }
+
+    private let lines: [Line]
+
+    /// The kernel's interfaces, through which a task could lift its own limits.
+    private static let kernelTypes: Set<String> = ["sysfs", "cgroup", "cgroup2"]
+
+    /// Reads the content of `/proc/PID/mountinfo`.
+    ///
+    /// Source: proc_pid_mountinfo(5).
+    init(mountinfo: [UInt8]) {
+        lines = mountinfo.split(separator: UInt8(ascii: "\n")).compactMap { line in
+            let fields = line.split(separator: UInt8(ascii: " "))
+            guard let dash = fields.firstIndex(of: [UInt8(ascii: "-")]), dash > 5,
+                dash + 1 < fields.count
+            else { return nil }
+            return Line(
+                point: Files.components(ReadOnlyCheck.unescaped(fields[4])),
+                isReadOnly: fields[5].starts(with: "ro".utf8),
+                type: String(decoding: fields[dash + 1], as: UTF8.self))
+        }
+    }
+
+    /// The first path that must be read-only and is not; `nil` when all is well.
+    func violation(of mounts: [RootTree.Mount], isRootReadOnly: Bool) -> String? {
+        let wanted = mounts.filter(\.isReadOnly).map(\.target) + [[]]
+        if let missing = wanted.first(where: { target in !lines.contains { $0.point == target } }) {
+            return Files.path(missing)
+        }
+        let writable = lines.first { line in
+            guard !line.isReadOnly else { return false }
+            let above = mounts.filter { line.point.starts(with: $0.target) }
+            guard let depth = above.map(\.target.count).max() else {
+                return line.point.isEmpty
+                    ? isRootReadOnly : ReadOnlyCheck.kernelTypes.contains(line.type)
+            }
+            return above.allSatisfy { $0.target.count < depth || $0.isReadOnly }
+        }
+        return writable.map { Files.path($0.point) }
+    }
+
+    /// The kernel writes blanks and backslashes as a backslash and three octal digits.
+    private static func unescaped(_ field: ArraySlice<UInt8>) -> String {
+        var bytes: [UInt8] = []
+        var rest = field
+        while let byte = rest.popFirst() {
+            guard byte == UInt8(ascii: "\\"),
+                let code = UInt8(String(decoding: rest.prefix(3), as: UTF8.self), radix: 8)
+            else {
+                bytes.append(byte)
+                continue
+            }
+            bytes.append(code)
+            rest = rest.dropFirst(3)
+        }
+        return String(decoding: bytes, as: UTF8.self)
+    }
+}

@@ -1,0 +1,148 @@
+import CShims
+import Glibc
+
+/// A directory tree that a task will have as its root: its links lead nowhere else.
+struct RootTree {
+    /// Something that is mounted into the tree.
+    struct Mount {
+        /// Where, with all links resolved.
+        let target: [String]
+        /// The host's path; `nil` for an empty file system.
+        let source: String?
+        let isReadOnly: Bool
+    }
+
+    let path: String
+    /// In the order in which the runtime mounts them: a later one hides an earlier one.
+    private(set) var mounts: [Mount] = []
+
+    /// How many links a path may lead through, as in Linux.
+    private static let linksMax = 40
+
+    /// `O_PATH`, which the C library shows only to those who define `_GNU_SOURCE`.
+    private static let pathOnly: Int32 = 0o10_000_000
+
+    /// `ST_NOEXEC`, hidden likewise.
+    private static let noexecFlag: UInt = 8
+
+    /// The host's own root for "".
+    init(_ path: String) {
+        self.path = path.isEmpty ? "/" : path
+    }
+
+    /// What is known about a file without running it.
+    struct Entry {
+        var mode: UInt32
+        var owner: UInt32
+        var group: UInt32
+        /// Whether it is on a mount that forbids execution.
+        var isOnNoexecMount = false
+
+        var isDirectory: Bool { mode & S_IFMT == S_IFDIR }
+        var isFile: Bool { mode & S_IFMT == S_IFREG }
+
+        /// Whether the user may execute it, by its mode alone.
+        func isExecutable(by user: ProcessUser) -> Bool {
+            guard isFile, !isOnNoexecMount else { return false }
+            if user.user == 0 { return mode & 0o111 != 0 }
+            if user.user == owner { return mode & 0o100 != 0 }
+            if user.group == group || user.otherGroups.contains(group) { return mode & 0o010 != 0 }
+            return mode & 0o001 != 0
+        }
+    }
+
+    /// Adds what the runtime will mount, so that lookups see what the task will see.
+    mutating func mount(_ source: String?, at target: String, isReadOnly: Bool) {
+        let resolved = resolve(target) ?? Files.components(target)
+        mounts.append(Mount(target: resolved, source: source, isReadOnly: isReadOnly))
+    }
+
+    /// The components of a path once all links are followed; its end need not exist.
+    ///
+    /// - Returns: `nil` when the links form a loop.
+    func resolve(_ path: String) -> [String]? {
+        var resolved: [String] = []
+        var pending = Array(Files.components(path).reversed())
+        var links = 0
+        while let name = pending.popLast() {
+            if name == "." { continue }
+            if name == ".." {
+                _ = resolved.popLast()
+                continue
+            }
+            guard let (base, rest) = place(of: resolved + [name]), !rest.isEmpty,
+                let link = Files.linkTarget(base + Files.path(rest))
+            else {
+                resolved.append(name)
+                continue
+            }
+            links += 1
+            guard links <= RootTree.linksMax else { return nil }
+            if link.utf8.first == UInt8(ascii: "/") { resolved = [] }
+            pending += Files.components(link).reversed()
+        }
+        return resolved
+    }
+
+    /// Looks at a path, all links followed inside the tree; `nil` when nothing is there.
+    func entry(_ path: String) -> Entry? {
+        guard let (file, isMounted) = open(path, RootTree.pathOnly) else { return nil }
+        defer { close(file) }
+        var status = stat()
+        guard fstat(file, &status) == 0 else { return nil }
+        var system = statvfs()
+        return Entry(
+            mode: status.st_mode, owner: status.st_uid, group: status.st_gid,
+            isOnNoexecMount: isMounted && fstatvfs(file, &system) == 0
+                && system.f_flag & RootTree.noexecFlag != 0)
+    }
+
+    /// Reads a file from its beginning; `nil` when there is none, or it is no plain file.
+    func read(_ path: String, limit: Int) -> [UInt8]? {
+        // Opening a device can have effects, and a pipe would keep the reader waiting.
+        guard entry(path)?.isFile == true, let (file, _) = open(path, O_RDONLY | O_NONBLOCK) else {
+            return nil
+        }
+        defer { close(file) }
+        return Files.read(from: file, offset: 0, limit: limit)
+    }
+
+    /// The host's directory that holds a resolved path, and the path within it; `nil` in an empty
+    /// file system.
+    private func place(of resolved: [String]) -> (base: String, rest: [String])? {
+        guard let mount = mounts.last(where: { resolved.starts(with: $0.target) }) else {
+            return (path, resolved)
+        }
+        return mount.source.map { ($0, Array(resolved.dropFirst(mount.target.count))) }
+    }
+
+    /// The kernel confines the open to the mount's source, whatever was changed since the lookup.
+    private func open(_ wanted: String, _ flags: Int32) -> (file: Int32, isMounted: Bool)? {
+        var (base, rest) = (path, wanted)
+        if !mounts.isEmpty {
+            guard let place = resolve(wanted).flatMap(place(of:)) else { return nil }
+            (base, rest) = (place.base, Files.path(place.rest))
+        }
+        let file: Int32
+        if base != path, rest == "/" {
+            // A volume may be a single file.
+            file = Glibc.open(base, flags | O_NOFOLLOW | O_CLOEXEC)
+        } else {
+            let directory = Glibc.open(base, RootTree.pathOnly | O_DIRECTORY | O_CLOEXEC)
+            guard directory >= 0 else { return nil }
+            file = magpie_open_inside(directory, rest, flags, 0)
+            close(directory)
+        }
+        return file >= 0 ? (file, base != path) : nil
+    }
+
+    /// Looks `USER[:GROUP]` up in the tree's own lists; numbers need no entry there.
+    func user(_ wanted: String) throws(RunnerError) -> ProcessUser {
+        guard !wanted.isEmpty else { throw RunnerError("the user '' is not USER[:GROUP]") }
+        do {
+            return try UserLookup(root: path).find(wanted)
+        } catch {
+            throw RunnerError("the user \(wanted): \(error)")
+        }
+    }
+}

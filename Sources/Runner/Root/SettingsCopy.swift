@@ -1,0 +1,127 @@
+import Foundation
+import Glibc
+
+/// Copies the public part of the host's `/etc` into a skeleton.
+///
+/// A copy, not a mount: root in a task could read any secret that is later put below a mount.
+struct SettingsCopy {
+    /// Everything that was looked at; when one of these changes, the copy is outdated.
+    private(set) var sources = FileStamps()
+    private let host: String
+    private let destination: String
+    /// Paths that were handled with all that is below them.
+    private var done: Set<[String]> = []
+    /// Directories that were looked at, and whether they are shown.
+    private var directories: [[String]: Bool] = [:]
+    private var sizeBytes = 0
+
+    /// How many entries are copied at most; a host with many packages has about 3,000.
+    static let entriesMax = 50_000
+    /// The largest file that is copied, in bytes.
+    static let fileSizeBytesMax = 8 << 20
+    /// How much is copied in all, in bytes; a few megabytes are usual.
+    static let sizeBytesMax = 256 << 20
+    private static let linksMax = 16
+
+    /// `host` is the prefix of the host's paths, `destination` the skeleton's root.
+    init(host: String, destination: String) {
+        self.host = host
+        self.destination = destination
+        sources.add("\(host)/etc")
+    }
+
+    /// Copies paths below `/etc`, and whatever their links lead to in there.
+    ///
+    /// - Parameters:
+    ///   - listed: Known settings. One that is a link to a file elsewhere gets that file's content.
+    ///   - linked: What `/usr` links to.
+    /// - Throws: `RunnerError` when the destination cannot be written.
+    mutating func add(listed: [String], linked: [String]) throws(RunnerError) {
+        for path in listed {
+            let real = Files.realPath(host + path)
+            let isElsewhere = !["/etc/", "/usr/"].contains { real.hasPrefix(host + $0) }
+            let components = Files.components(path)
+            if isElsewhere, components.count == 2, !Files.isDirectory(real) {
+                done.insert(components)
+                try copyFile(real, to: components)
+            } else {
+                try follow(components, links: 0)
+            }
+        }
+        for path in linked { try follow(Files.components(path), links: 0) }
+    }
+
+    /// Walks down to a path, copying the directories and links on the way.
+    private mutating func follow(_ path: [String], links: Int) throws(RunnerError) {
+        guard path.count > 1, path[0] == "etc", links < SettingsCopy.linksMax, !done.contains(path)
+        else { return }
+        for depth in 2..<path.count {
+            let parent = Array(path[..<depth])
+            if directories[parent] == nil, let target = try copyLink(parent) {
+                return try follow(target + path[depth...], links: links + 1)
+            }
+            guard try makeDirectory(parent) else { return }
+        }
+        try copy(path, links: links)
+    }
+
+    private mutating func copy(_ path: [String], links: Int) throws(RunnerError) {
+        guard done.count < SettingsCopy.entriesMax, done.insert(path).inserted else { return }
+        let source = host + Files.path(path)
+        if let target = try copyLink(path) {
+            try follow(target, links: links + 1)
+        } else if !Files.isDirectory(source) {
+            try copyFile(source, to: path)
+        } else if try makeDirectory(path) {
+            for name in Files.names(in: source) { try copy(path + [name], links: links) }
+        }
+    }
+
+    /// Copies a link and returns where it points; `nil` when the path is no link, or hidden.
+    private func copyLink(_ path: [String]) throws(RunnerError) -> [String]? {
+        guard let target = Files.linkTarget(host + Files.path(path)), !isHidden(path) else {
+            return nil
+        }
+        let copy = destination + Files.path(path)
+        guard symlink(target, copy) == 0 || errno == EEXIST else {
+            throw Files.failure("make", copy)
+        }
+        return Files.components(ofLink: target, in: path.dropLast())
+    }
+
+    /// Makes a directory if everybody can read the host's; returns whether it is shown.
+    private mutating func makeDirectory(_ path: [String]) throws(RunnerError) -> Bool {
+        if let known = directories[path] { return known }
+        let source = host + Files.path(path)
+        sources.add(source)
+        let mode = Files.status(source)?.st_mode ?? 0
+        let isShown = mode & S_IFMT == S_IFDIR && mode & 0o005 == 0o005 && !isHidden(path)
+        directories[path] = isShown
+        if isShown { try Files.makeDirectory(destination + Files.path(path), mode: 0o755) }
+        return isShown
+    }
+
+    private mutating func copyFile(_ source: String, to path: [String]) throws(RunnerError) {
+        guard !isHidden(path) else { return }
+        sources.add(source)
+        // The mode is checked on the open file, so that a swap in between shows nothing secret.
+        let file = open(source, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+        guard file >= 0 else { return }
+        defer { close(file) }
+        var status = stat()
+        guard fstat(file, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
+            status.st_mode & 0o004 != 0, status.st_size <= SettingsCopy.fileSizeBytesMax,
+            sizeBytes + status.st_size <= SettingsCopy.sizeBytesMax,
+            let content = Files.read(from: file, offset: 0, limit: status.st_size),
+            !PublicSettings.holdsPrivateKey(Data(content))
+        else { return }
+        sizeBytes += content.count
+        let copy = destination + Files.path(path)
+        try Files.write(content, to: copy)
+        chmod(copy, status.st_mode & 0o001 == 0 ? 0o644 : 0o755)
+    }
+
+    private func isHidden(_ path: [String]) -> Bool {
+        PublicSettings.isHidden(name: path.last ?? "")
+    }
+}

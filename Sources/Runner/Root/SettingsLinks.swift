@@ -1,0 +1,65 @@
+import Glibc
+
+/// The paths in `/etc` that symbolic links in the host's `/usr` point to.
+///
+/// Distributions move a program's settings to `/etc` and leave a link, without which it fails.
+struct SettingsLinks {
+    /// The paths, sorted.
+    private(set) var targets: [String] = []
+    private let host: String
+    private let settingsNames: [String]
+    private var installed = FileStamps()
+    private var directoryCount = 0
+
+    /// How many levels below `/usr` are searched.
+    private static let depthMax = 6
+    /// How many directories are searched at most; a large installation has about 20,000.
+    private static let directoriesMax = 100_000
+    /// Large trees without such links.
+    private static let skipped: Set<String> = [
+        "__pycache__", "dist-packages", "doc", "firmware", "fonts", "go", "icons", "include",
+        "locale", "man", "modules", "node_modules", "site-packages", "src", "texmf-dist",
+        "zoneinfo",
+    ]
+    /// Paths that change when software is installed.
+    private static let signs = [
+        "/usr/bin", "/usr/lib", "/usr/share", "/usr/local", "/usr/local/bin", "/usr/local/lib",
+        "/usr/local/share", "/var/lib/dpkg/status",
+    ]
+
+    /// Searches the host's `/usr`; `host` is the prefix of the host's paths.
+    init(host: String) {
+        self.host = host
+        settingsNames = Files.names(in: "\(host)/etc")
+        for path in SettingsLinks.signs { installed.add(host + path) }
+        search(["usr"])
+        targets = Set(targets).sorted()
+    }
+
+    /// Whether nothing suggests that software was installed since the search.
+    var isCurrent: Bool { installed.areCurrent && Files.names(in: "\(host)/etc") == settingsNames }
+
+    private mutating func search(_ directory: [String]) {
+        directoryCount += 1
+        let path = host + Files.path(directory)
+        guard directoryCount <= SettingsLinks.directoriesMax, let handle = opendir(path) else {
+            return
+        }
+        defer { closedir(handle) }
+        while let entry = readdir(handle) {
+            let kind = Int(entry.pointee.d_type)
+            guard kind != DT_REG else { continue }
+            let name = withUnsafePointer(to: &entry.pointee.d_name) {
+                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
+            }
+            if kind != DT_DIR, let link = Files.linkTarget("\(path)/\(name)") {
+                let target = Files.components(ofLink: link, in: directory)
+                if target.count > 1, target[0] == "etc" { targets.append(Files.path(target)) }
+            } else if name != ".", name != "..", directory.count < SettingsLinks.depthMax,
+                !SettingsLinks.skipped.contains(name)
+            {
+                search(directory + [name])
+            }
+        }
+    }
+}

@@ -1,0 +1,54 @@
+/// The name and version that an OCI runtime reports.
+struct RuntimeVersion: Equatable, CustomStringConvertible {
+    let name: String
+    let version: String
+
+    /// The first versions that know `rro`, the option for recursively read-only mounts.
+    private static let oldest = ["crun": [1, 4], "runc": [1, 1]]
+
+    var description: String { "\(name) \(version)" }
+
+    /// Reads the output of `--version`, which begins with "NAME version NUMBER".
+    init?(output: String) {
+        let words = output.split(whereSeparator: \.isWhitespace).prefix(3).map(String.init)
+        guard words.count == 3, words[1] == "version" else { return nil }
+        (name, version) = (words[0], words[2])
+    }
+
+    /// Asks a runtime; `nil` when it does not answer in that form.
+    init?(of runtime: String) {
+        guard let result = try? Spawner.run(runtime, ["--version"], within: .seconds(5)) else {
+            return nil
+        }
+        self.init(output: result.output)
+    }
+
+    /// Whether it is known to leave read-only mounts writable.
+    var isTooOld: Bool {
+        let numbers = version.split { !$0.isNumber }.prefix(2).compactMap { Int($0) }
+        guard version.first?.isNumber == true, let oldest = RuntimeVersion.oldest[name] else {
+            return false
+        }
+        return numbers.lexicographicallyPrecedes(oldest)
+    }
+
+    /// A runtime's name and version for messages, or its path when it does not tell.
+    static func describe(_ runtime: String) -> String {
+        RuntimeVersion(of: runtime).map { "\($0) (\(runtime))" } ?? runtime
+    }
+
+    /// What to do about a runtime that cannot make read-only mounts.
+    static let remedy = "install crun 1.4 or runc 1.1, or a later version"
+
+    /// The first of some runtimes that is not too old.
+    ///
+    /// - Throws: `RunnerError` that names the first one and its version, when all are.
+    static func firstUsable(of runtimes: [String]) throws(RunnerError) -> String {
+        if let usable = runtimes.first(where: { RuntimeVersion(of: $0)?.isTooOld != true }) {
+            return usable
+        }
+        throw RunnerError(
+            "the container runtime \(describe(runtimes.first ?? "")) cannot make read-only mounts, "
+                + "so tasks could write to the host's /usr; \(remedy)")
+    }
+}

@@ -1,0 +1,91 @@
+import Foundation
+import Glibc
+import Model
+import Testing
+
+@testable import Runner
+
+/// A runtime that leaves read-only mounts writable runs nothing.
+@Suite struct ReadOnlyMountTests {
+    /// A runtime that reports a version and, like crun before 1.4, ignores `rro`.
+    private func careless(_ version: String, in folder: TemporaryFolder) throws -> String {
+        let script = """
+            #!/bin/sh
+            case " $* " in
+            *" --version "*) echo "crun version \(version)"; exit ;;
+            *" create "*) sed -i 's/,"rro"//g' config.json ;;
+            esac
+            exec \(try Programs.runtime(nil)) "$@"
+
+            """
+        let path = "\(folder.path)/runtime-\(version)"
+        try Files.write(Array(script.utf8), to: path)
+        chmod(path, 0o755)
+        return path
+    }
+
+    @Test(arguments: [
+        ("crun version 0.17\ncommit: 0e92", true), ("crun version 1.3", true),
+        ("crun version 1.4", false), ("crun version 1.21", false), ("crun version UNKNOWN", false),
+        ("runc version 1.0.0~rc93+ds1", true), ("runc version 1.1.5+ds1", false),
+        ("youki version 0.1.0", false),
+    ])
+    func `versions without recursive read-only mounts are known`(output: String, isOld: Bool) {
+        #expect(RuntimeVersion(output: output)?.isTooOld == isOld)
+    }
+
+    @Test func `an old runtime is refused by name and version, or passed over`() throws {
+        let folder = try TemporaryFolder()
+        let (old, new) = (try careless("0.17", in: folder), try careless("1.21", in: folder))
+        let error = #expect(throws: RunnerError.self) { try Programs.runtime(old) }
+        #expect(error?.description.contains("crun 0.17") == true)
+        #expect(try RuntimeVersion.firstUsable(of: [old, new]) == new)
+    }
+
+    @Test(.enabled(if: geteuid() == 0, "containers need root"))
+    func `no program starts behind a writable mount, whatever version is claimed`() async throws {
+        let folder = try TemporaryFolder()
+        let runtime = try careless("9.9", in: folder)
+        try await RunnerBench.run {
+            $0.runtime = runtime
+        } _: { bench in
+            let volume = bench.folder + "/allowed"
+            try Files.makeDirectory(volume)
+            var spec = TaskSpec(command: ["touch", "/v/written"])
+            spec.volumes = [VolumeMount(source: volume, target: "/v", isReadOnly: true)]
+            let id = bench.newID()
+            guard case .vanished(let reason) = try await bench.finish(id, spec) else {
+                throw RunnerBench.Timeout(description: "the node must give the task back")
+            }
+            #expect(reason.contains("crun 9.9") && reason.contains("/usr read-only"), "\(reason)")
+            #expect(Files.names(in: volume).isEmpty)
+            try await bench.leavesNothing(id)
+        }
+        withExtendedLifetime(folder) {}
+    }
+
+    @Test(
+        arguments: [
+            ("", nil), ("/a\\040b/disk rw - ext4", "/a b/disk"),
+            ("/a\\040b/out/disk rw - ext4", nil),
+            ("/sys/fs/cgroup/memory rw - cgroup", "/sys/fs/cgroup/memory"),
+            ("/dev rw - tmpfs", nil),
+        ] as [(String, String?)])
+    func `mounts below a read-only one count, unless they were asked for`(
+        extra: String, violation: String?
+    ) {
+        let lines = [
+            "/ rw - overlay", "/a\\040b ro,nosuid - ext4", "/a\\040b/out rw - ext4", extra,
+        ]
+        let check = ReadOnlyCheck(
+            mountinfo: Array(lines.map { "1 2 3:4 / \($0) x y\n" }.joined().utf8))
+        let mounts = [
+            RootTree.Mount(target: ["a b"], source: "/x", isReadOnly: true),
+            RootTree.Mount(target: ["a b", "out"], source: "/y", isReadOnly: false),
+        ]
+        #expect(check.violation(of: mounts, isRootReadOnly: false) == violation)
+        #expect(check.violation(of: mounts, isRootReadOnly: true) == "/")
+        let absent = RootTree.Mount(target: ["c"], source: "/z", isReadOnly: true)
+        #expect(check.violation(of: [absent], isRootReadOnly: false) == "/c")
+    }
+}
