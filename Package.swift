@@ -43,6 +43,18 @@ let selfContained: [LinkerSetting] =
         .linkedLibrary($0)
     }
 
+/// Links a C program so that it needs the C library only.
+///
+/// SwiftPM links every executable with `swiftc`, which adds Swift's start file and `libswiftCore.so`.
+/// Without the start file nothing refers to Swift's or C++'s static libraries, so none of their code
+/// is linked in.
+let withoutSwiftRuntime: [LinkerSetting] = [
+    .unsafeFlags([
+        "-nostartfiles", "-static-stdlib", "-use-ld=lld", "-Xlinker", "--no-export-dynamic",
+        "-L\(Context.packageDirectory)/Packaging/Static",
+    ])
+]
+
 /// A program that consists of a library's command line.
 ///
 /// Apart from the library, because all that is linked with it, tests too, would take the settings over.
@@ -83,8 +95,8 @@ let package = Package(
         .systemLibrary(name: "Sodium"),
         .systemLibrary(name: "Seccomp"),
         .target(name: "CShims"),
-        .executableTarget(name: "Launcher"),
-        .executableTarget(name: "Guard"),
+        .executableTarget(name: "Launcher", linkerSettings: withoutSwiftRuntime),
+        .executableTarget(name: "Guard", linkerSettings: withoutSwiftRuntime),
 
         // The pure core: no I/O, no clock, no system randomness (Tests/ArchitectureTests).
         core("Model"),
