@@ -1,15 +1,24 @@
 # Shared by the scripts in this folder: what they need, and how it gets there. Sourced, not run.
 
-# Debian packages that building, running and testing need; Docs/Dependencies.md says what for.
+# Debian packages; Docs/Dependencies.md says what each is for.
+# What a node needs to pull images and run tasks. These are also the Debian package's dependencies.
+MAGPIE_NODE_PACKAGES=(crun conmon golang-github-containers-common skopeo ca-certificates xz-utils zstd)
+MAGPIE_BUILD_PACKAGES=(libsodium-dev libseccomp-dev libsqlite3-dev binutils)
+# What the demo and the tests cannot do without.
 MAGPIE_PACKAGES=(
-    libsodium-dev libseccomp-dev libsqlite3-dev crun conmon golang-github-containers-common
-    iproute2 procps util-linux
-    skopeo xz-utils zstd docker-registry openssl
+    "${MAGPIE_BUILD_PACKAGES[@]}" "${MAGPIE_NODE_PACKAGES[@]}"
+    iproute2 procps util-linux docker-registry openssl
 )
 
-# Debian packages that make tests tell more: isolation is compared with podman's, ordinary users have
-# other users for their tasks, and the simulator's pages are looked at with a browser.
-MAGPIE_TEST_PACKAGES=(podman uidmap chromium)
+# What only some tests need. PACKAGE:PROGRAM is not installed where /usr/bin/PROGRAM exists already.
+MAGPIE_TEST_PACKAGES=(
+    podman uidmap chromium mmdebstrap dnsmasq-base jq:jq curl:curl
+    g++:g++ python3:python3 nodejs:node maven:mvn default-jre-headless:java runc:runc
+)
+[ "$(uname -m)" != x86_64 ] || MAGPIE_TEST_PACKAGES+=(gcc-multilib)
+
+# The programs that are installed on a node.
+MAGPIE_PROGRAMS=(daemon client magpie-launch magpie-guard)
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
@@ -27,6 +36,11 @@ fail() {
     exit 1
 }
 
+# Prints the comment at the top of the running script.
+usage() {
+    awk 'NR > 1 { if (!/^#/) exit; sub(/^# ?/, ""); print }' "$0"
+}
+
 require_swift() {
     command -v swift >/dev/null && return
     fail "Swift is missing. Install Swift 6.3 or later for this system from https://www.swift.org/install/linux/ and put 'swift' on the PATH; then run this script again."
@@ -36,6 +50,8 @@ require_swift() {
 missing_packages() {
     local package
     for package in "$@"; do
+        [[ $package != *:* || ! -x /usr/bin/${package#*:} ]] || continue
+        package=${package%:*}
         dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q 'ok installed' ||
             printf '%s\n' "$package"
     done
@@ -60,13 +76,18 @@ install_test_packages() {
         echo "Installing ${missing[*]} …"
         apt_install "${missing[@]}" && return
     fi
-    echo "NOT INSTALLED: ${missing[*]}. Tests that want it are skipped: isolation is checked, but compared with nobody's (podman), nodes of ordinary users are not tried out (uidmap), no browser looks at the pages of reports (chromium)." >&2
+    echo "NOT INSTALLED: ${missing[*]}. The tests that need them are skipped; see Docs/Dependencies.md." >&2
 }
 
-# Installs the Debian packages that are missing; asks for nothing when all are there.
+# Installs the missing ones of the named Debian packages (default: MAGPIE_PACKAGES).
 install_packages() {
     local missing
-    mapfile -t missing < <(missing_packages "${MAGPIE_PACKAGES[@]}")
+    [ $# -gt 0 ] || set -- "${MAGPIE_PACKAGES[@]}"
+    if ! command -v dpkg-query >/dev/null; then
+        echo "This is not a Debian system. Make sure that the equivalents of these are installed: ${*%:*}" >&2
+        return
+    fi
+    mapfile -t missing < <(missing_packages "$@")
     [ ${#missing[@]} -eq 0 ] && return
     command -v apt-get >/dev/null ||
         fail "missing: ${missing[*]}. This script installs them with apt-get, which is not here; install them by hand."

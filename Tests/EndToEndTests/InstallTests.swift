@@ -1,0 +1,80 @@
+import Foundation
+import Testing
+
+/// Installing from a clone; the Debian package has its own test, `Scripts/package-test`.
+@Suite struct InstallTests {
+    @Test(arguments: ["daemon", "client", "magpie-launch", "magpie-guard"])
+    func `an installed program loads no library of Swift's or C++'s`(name: String) async throws {
+        let result = try await Program.run("/usr/bin/ldd", [Program.path(name).string])
+        try #require(result.output.contains("libc.so"), "\(result.errors)")
+        for library in ["libswift", "libFoundation", "libdispatch", "libstdc++"] {
+            #expect(!result.output.contains(library))
+        }
+    }
+
+    @Test(.enabled(if: TestCluster.canRunContainers, "containers in this test need root"))
+    func `tasks run from a prefix, and through a second installation over it`() async throws {
+        try await TestCluster.run(of: 1) { cluster in
+            let prefix = cluster.folder.appendingPathComponent("my prefix").path
+            try await install(in: prefix)
+            let unit = try String(
+                contentsOfFile: "\(prefix)/lib/systemd/system/magpie.service", encoding: .utf8)
+            #expect(unit.contains("\nExecStart=\"\(prefix)/bin/daemon\" start "))
+
+            // The entrance replaces the built daemon, its first argument, with the installed one.
+            let node = TestNode(
+                name: "installed", address: LoopbackAddresses.draw(1)[0],
+                dataDirectory: cluster.folder.appendingPathComponent("installed"), options: [],
+                entrance: ["/bin/sh", "-c", #"shift; exec "$0" "$@""#, "\(prefix)/bin/daemon"])
+            let outcome = await Task { try await reinstall(under: node, in: prefix) }.result
+            await node.stop()
+            try await node.purge()
+            try outcome.get()
+        }
+    }
+
+    @Test func `another program named daemon is not overwritten`() async throws {
+        try await Checkout.withScratchDirectory { prefix in
+            let other = prefix.appendingPathComponent("bin/daemon")
+            try FileManager.default.createDirectory(
+                at: other.deletingLastPathComponent(), withIntermediateDirectories: true)
+            try Data("other".utf8).write(to: other)
+            let result = try await runInstall(in: prefix.path)
+            #expect(result.code == 1 && result.errors.contains(other.path))
+            #expect(try String(contentsOf: other, encoding: .utf8) == "other")
+            #expect(try FileManager.default.contentsOfDirectory(atPath: prefix.path) == ["bin"])
+        }
+    }
+
+    private func reinstall(under node: TestNode, in prefix: String) async throws {
+        func client(_ arguments: String...) async throws -> String {
+            let result = try await Program.run(
+                "\(prefix)/bin/client", arguments, environment: node.environment)
+            try #require(result.code == 0, "\(result.errors)")
+            return result.output.trimmingCharacters(in: .newlines)
+        }
+        try await node.start(["start"])
+        // Neither a slow start nor a second attempt can pass for a task that kept running.
+        let task = try await client(
+            "run", "-d", "--restart", "never", "--on-partition", "wait", "sh", "-c",
+            "echo started; exec sleep infinity")
+        try await eventually("the task runs") { try await client("logs", task) == "started" }
+
+        try await install(in: prefix)
+        #expect(try await client("run", "echo", "same daemon") == "same daemon")
+        await node.stop()
+        try await node.start(["start"])
+        #expect(try await client("run", "echo", "new daemon") == "new daemon")
+        #expect(try await client("exec", task, "echo", "still there") == "still there")
+    }
+
+    private func install(in prefix: String) async throws {
+        let result = try await runInstall(in: prefix)
+        try #require(result.code == 0, "\(result.errors)")
+    }
+
+    private func runInstall(in prefix: String) async throws -> ProgramResult {
+        try await Program.run(
+            Checkout.path("Scripts/install"), ["--prefix", prefix, "--from", Program.folder.path])
+    }
+}
