@@ -59,40 +59,6 @@ import Testing
         #expect(result.code == 0 && result.errors.isEmpty, "\(result.errors)")
     }
 
-    /// Hides the Swift libraries, so that a program that needs them misses them, and looks whether those
-    /// of the package do.
-    private static let withoutSwift = """
-        set -e
-        unset LD_LIBRARY_PATH
-        cd "$1"
-        dpkg-deb --extract magpie.deb root
-        mount -t tmpfs none "$(dirname "$(ldd "$2" | awk '$1 == "libswiftCore.so" { print $3 }')")"
-        ldd "$2" | grep -q 'libswiftCore.so => not found'
-        root/usr/bin/client --version
-        root/usr/bin/daemon doctor
-        """
-
-    @Test(.enabled(if: TestCluster.canRunContainers, "hiding a folder takes root"))
-    func `the Debian package runs where there is no Swift`() async throws {
-        let folder = FileManager.default.temporaryDirectory
-            .appendingPathComponent("magpie-package-\(UUID().uuidString)")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(at: folder) }
-        let file = folder.appendingPathComponent("magpie.deb").path
-        let made = try await Program.run(
-            OperatorTests.sources.appendingPathComponent("Scripts/package").path,
-            ["--from", Program.folder.path, file])
-        try #require(made.code == 0, "\(made.errors)")
-        #expect(made.output == file + "\n")
-        let tests = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
-        let result = try await Program.run(
-            "/usr/bin/unshare",
-            [
-                "--mount", "bash", "-c", OperatorTests.withoutSwift, "bash", folder.path, tests,
-            ])
-        #expect(result.code == 0, "\(result.output)\(result.errors)")
-    }
-
     @Test func `the doctor's exit code follows from what it finds`() async throws {
         struct Finding: Decodable {
             let subject: String

@@ -1,0 +1,98 @@
+# shellcheck shell=bash
+# Helpers for the tests that are shell scripts. Sourced, not run.
+# shellcheck source=Scripts/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+# The commit that later versions must stay compatible with.
+released=a8f379f
+
+# Settings for the caller's own cluster must not reach a test's nodes.
+for variable in "${!MAGPIE_@}"; do
+    [ "$variable" = MAGPIE_SCRIPT ] || export -n "${variable?}"
+done
+
+failures=0
+
+# check DESCRIPTION COMMAND...: reports whether COMMAND succeeds, and shows its output if it does not.
+# COMMAND runs in a subshell and stops at its first error. The script goes on; `finish` sums up.
+check() {
+    local description=$1 output status
+    shift
+    set +e
+    output=$(
+        set -e
+        shopt -s inherit_errexit
+        "$@" 2>&1
+    )
+    status=$?
+    set -e
+    if [ "$status" -eq 0 ]; then
+        echo "ok      $description"
+    else
+        printf 'FAILED  %s (exit code %d)\n%s\n' "$description" "$status" "$output"
+        failures=$((failures + 1))
+    fi
+}
+
+# finish LOG...: ends the script. If a check has failed, shows the end of each LOG and exits with 1.
+finish() {
+    if [ "$failures" -gt 0 ]; then
+        tail -n 30 "$@" >&2
+        fail "$failures checks failed"
+    fi
+    echo "All checks passed in $SECONDS s."
+    exit
+}
+
+# prints EXPECTED COMMAND...: succeeds if COMMAND succeeds and its standard output is EXPECTED.
+prints() {
+    local expected=$1 output
+    shift
+    output=$("$@") || return
+    [ "$output" != "$expected" ] || return 0
+    printf 'expected: %s\n  actual: %s\n' "$expected" "$output" >&2
+    return 1
+}
+
+# await CONDITION COMMAND...: waits until COMMAND succeeds. The limit only bounds a failing test.
+await() {
+    local condition=$1 end=$((SECONDS + 180)) output
+    shift
+    until output=$("$@" 2>&1); do
+        [ "$SECONDS" -lt "$end" ] || fail "timed out waiting until $condition: $output"
+        sleep 0.1
+    done
+}
+
+# await_ready PID LOG: waits until a daemon has written its ready line to LOG; fails if it exits first.
+await_ready() {
+    await "the daemon is ready" is_ready_or_gone "$@"
+    grep -q '^ready ' "$2" || fail "the daemon exited: $(tail -n 20 "$2")"
+}
+
+is_ready_or_gone() {
+    grep -qs '^ready ' "$2" || ! kill -0 "$1"
+}
+
+# isolate ARGUMENT...: restarts the script, with its arguments, in new mount and network namespaces.
+# Its mounts end with it, and it can reach nothing but its own loopback.
+isolate() {
+    [ "$(id -u)" -eq 0 ] || fail "namespaces and containers need root"
+    [ "${ISOLATED_PROCESS:-}" = $$ ] || ISOLATED_PROCESS=$$ exec unshare --mount --net "$0" "$@"
+    ip link set lo up
+}
+
+# Prints the path of a directory that holds the released commit's programs, built once and kept.
+build_released() {
+    local tree=$root/.build/released-$released
+    require_swift
+    if [ ! -d "$tree" ]; then
+        git -C "$root" cat-file -e "$released^{commit}" ||
+            fail "this clone lacks commit $released; run: git fetch --unshallow"
+        mkdir -p "$tree.new"
+        git -C "$root" archive "$released" | tar -x -C "$tree.new" || return
+        mv "$tree.new" "$tree"
+    fi
+    "$tree/Scripts/build" "$@" >&2 || return
+    swift build --package-path "$tree" -c release --show-bin-path
+}
