@@ -1,0 +1,97 @@
+# shellcheck shell=bash
+# Real nodes in a temporary directory, for the scripts in this folder. Sourced, not run.
+# shellcheck source=Scripts/harness.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../../Scripts/harness.sh"
+
+api=127.0.0.1:8443
+declare -A daemons
+
+# prepare PROGRAMS: makes the directory `work`, and directs `daemon` and `client` to the node `first`.
+prepare() {
+    [ -x "$1/daemon" ] || fail "$1/daemon is missing"
+    PATH=$(realpath "$1"):$PATH
+    work=$(mktemp -d -t magpie-XXXXXX)
+    end_with_script
+    cd "$work" || exit
+    export MAGPIE_DATA_DIR=$work/first XDG_CONFIG_HOME=$work/config
+    mkdir nodes
+}
+
+# start_node NAME ARGUMENT...: runs `daemon ARGUMENT...` in the background, and waits until it is ready.
+start_node() {
+    local name=$1
+    shift
+    rm -f "$name.log"
+    touch "nodes/$name"
+    # Through env, because libfaketime sets a variable in the first process that loads it, and after
+    # that Swift's runtime does not find the arguments.
+    env daemon "$@" --name "$name" --data-dir "$work/$name" --profile local --cpus 2 --memory 2G \
+        >"$name.log" 2>&1 &
+    daemons[$name]=$!
+    await_ready $! "$name.log"
+}
+
+start_first() {
+    start_node first start --bind 127.0.0.1:7946 --api "$api" "$@"
+}
+
+stop_node() {
+    kill "${daemons[$1]}"
+    wait "${daemons[$1]}"
+}
+
+# pretend_machine BOOT_ID: gives the node `first` the same machine identity wherever this runs.
+#
+# A node identifies its machine by the machine ID, the hardware's UUID and the inode of its data
+# directory. If one differs, it takes the directory for a copy, which is not the case of an upgrade.
+pretend_machine() {
+    mkdir first
+    mount -t tmpfs -o mode=700 state first
+    echo 0123456789abcdef0123456789abcdef >machine-id
+    echo "$1" >boot-id
+    mount --bind boot-id /proc/sys/kernel/random/boot_id
+    [ ! -e /sys/class/dmi/id/product_uuid ] || mount --bind /dev/null /sys/class/dmi/id/product_uuid
+    [ -e /etc/machine-id ] || fail "this machine has no /etc/machine-id to mount over"
+    mount --bind machine-id /etc/machine-id
+}
+
+# Writes image.tar, a root file system whose /hello prints a line. It is tiny because it has no libc.
+make_image() {
+    mkdir image
+    gcc -nostdlib -static -s -Wl,--build-id=none,-z,noseparate-code -x assembler -o image/hello - <<'END'
+.globl _start
+_start: mov $1, %eax; mov $1, %edi; lea text(%rip), %rsi; mov $21, %edx; syscall # write
+        mov $60, %eax; xor %edi, %edi; syscall                                   # exit
+text:   .ascii "hello from the image\n"
+END
+    tar -C image -cf image.tar .
+}
+
+# log_in TOKEN: logs the client in to the API of the node `first` over TCP.
+log_in() {
+    client login "$api" --fingerprint "$(sed -n 's/^ready .* fingerprint=//p' first.log)" <<<"$1"
+}
+
+# task_is ID CONDITION: whether the jq expression CONDITION holds for the task.
+task_is() {
+    client status -o json "$1" | jq --exit-status "if $2 then true else ., false end"
+}
+
+# Prints all tasks as a JSON list. `client list` would leave out their specs.
+all_tasks() {
+    client list -o json | jq --raw-output '.[].id' | xargs -n 1 client status -o json | jq --slurp .
+}
+
+alive_nodes() {
+    client nodes -o json | jq 'map(select(.state == "alive")) | length'
+}
+
+tidy_up() {
+    local node
+    for node in "$work"/nodes/*; do
+        node=$work/${node##*/}
+        [ ! -d "$node" ] || daemon purge --data-dir "$node" >/dev/null
+    done
+    ! mountpoint -q "$work/first" || umount --lazy "$work/first"
+    rm -rf --one-file-system "$work"
+}
