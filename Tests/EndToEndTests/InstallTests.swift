@@ -1,4 +1,5 @@
 import Foundation
+import SystemPackage
 import Testing
 
 /// Installing from a clone; the Debian package has its own test, `Scripts/package-test`.
