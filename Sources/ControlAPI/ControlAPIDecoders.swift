@@ -58,6 +58,7 @@ package enum ControlAPIDecoders {
         },
         ByteDecoder(text: "ControlAPI.Quantities, text") { text in
             _ = try? Quantities.bytes(text)
+            _ = try? Quantities.cpus(text)
             _ = try? Quantities.seconds(text)
             _ = try? Quantities.volume(text)
             _ = try? Quantities.time(text, now: WallTime(milliseconds: 1_700_000_000_000))

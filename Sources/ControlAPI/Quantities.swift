@@ -7,60 +7,57 @@ package enum Quantities {
     /// The longest that an ended task may be kept, in seconds: ten years.
     package static let retainSecondsMax = 3_650.0 * 86_400
 
-    /// Bytes such as `512M`, `2G` or `1048576`; units are powers of 1,024.
+    /// Bytes such as `512M`, `512Mi`, `2GB` or `1048576`; all units are powers of 1,024.
     package static func bytes(_ text: String) throws(InvalidInput) -> UInt64 {
         let units: [Character: UInt64] = [
-            "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40,
+            "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40, "p": 1 << 50, "e": 1 << 60,
         ]
-        var digits = text.lowercased()[...]
+        var digits = trimmed(text).lowercased()[...]
         if digits.hasSuffix("ib") { digits = digits.dropLast(2) }
         if digits.hasSuffix("b") { digits = digits.dropLast() }
         var factor: UInt64 = 1
-        if let last = digits.last, let unit = units[last] {
+        let beforeUnit = digits.hasSuffix("i") ? digits.dropLast() : digits
+        if let last = beforeUnit.last, let unit = units[last] {
             factor = unit
-            digits = digits.dropLast()
+            digits = beforeUnit.dropLast()
         }
-        guard let number = Double(digits), number >= 0, number * Double(factor) < 1e18 else {
-            throw InvalidInput("\(text) is no size; write 512M, 2G or a count of bytes")
+        guard let number = Double(trimmed(digits)), number >= 0, number * Double(factor) < 1e18
+        else {
+            throw InvalidInput("\(text) is no size; write 512M, 2Gi or a count of bytes")
         }
         return UInt64(number * Double(factor))
     }
 
-    /// A duration such as `10s`, `5m`, `1h30m`, `250ms` or a count of seconds.
-    package static func seconds(_ text: String) throws(InvalidInput) -> Double {
-        if let plain = Double(text), plain >= 0, plain < 1e9 { return plain }
-        let units: [String: Double] = ["ms": 0.001, "s": 1, "m": 60, "h": 3_600, "d": 86_400]
-        var rest = text[...]
-        var total = 0.0
-        while !rest.isEmpty {
-            let digits = rest.prefix { $0.isNumber || $0 == "." }
-            rest = rest.dropFirst(digits.count)
-            let unit = rest.prefix { $0.isLetter }
-            rest = rest.dropFirst(unit.count)
-            guard let number = Double(digits), let factor = units[String(unit)] else {
-                throw InvalidInput("\(text) is no duration; write 10s, 5m or 1h30m")
-            }
-            total += number * factor
+    /// CPU cores such as `2` or `0.5`, or millicores such as `500m`; the caller checks the range.
+    package static func cpus(_ text: String) throws(InvalidInput) -> Double {
+        let word = trimmed(text)
+        let isMillis = word.hasSuffix("m")
+        guard let number = Double(word.dropLast(isMillis ? 1 : 0)), number.isFinite else {
+            throw InvalidInput("\(text) is not a number of cores; write 2, 0.5 or 500m")
         }
-        guard !text.isEmpty, total < 1e9 else {
-            throw InvalidInput("\(text) is no duration; write 10s, 5m or 1h30m")
-        }
-        return total
+        return isMillis ? number / 1_000 : number
+    }
+
+    /// A text without the blanks and line ends around it.
+    static func trimmed(_ text: some StringProtocol) -> String {
+        var rest = String(text.drop(while: \.isWhitespace))
+        while rest.last?.isWhitespace == true { rest.removeLast() }
+        return rest
     }
 
     /// `HOST:CONTAINER[:ro|:rw]`.
     package static func volume(_ text: String) throws(InvalidInput) -> VolumeMount {
-        let parts = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
+        let parts = text.fields(separatedBy: ":")
         let isReadOnly = parts.count == 3 && parts[2] == "ro"
         guard parts.count == 2 || isReadOnly || parts.count == 3 && parts[2] == "rw",
-            parts[0].hasPrefix("/"), parts[1].hasPrefix("/"), parts[1] != "/"
+            parts[0].isAbsolutePath, parts[1].isAbsolutePath, parts[1] != "/"
         else {
             throw InvalidInput(
                 field: "volumes",
                 "\(text): write HOST:CONTAINER[:ro] with absolute paths, "
                     + "such as /data:/mnt:ro")
         }
-        guard !parts[0].split(separator: "/").contains("..") else {
+        guard !parts[0].fields(separatedBy: "/").contains("..") else {
             throw InvalidInput(
                 field: "volumes", "\(text): the host's path must not contain ..")
         }

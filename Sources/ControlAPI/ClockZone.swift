@@ -1,0 +1,56 @@
+import Glibc
+package import Model
+
+/// A time zone in which people read and write times.
+package struct ClockZone: Sendable {
+    /// The seconds east of UTC at a number of seconds since 1970.
+    private let offset: @Sendable (Int64) -> Int64
+
+    /// Makes a zone from its offset in seconds east of UTC, by seconds since 1970.
+    package init(offset: @escaping @Sendable (Int64) -> Int64) {
+        self.offset = offset
+    }
+
+    /// UTC, the zone of the HTTP API and of JSON.
+    package static let utc = ClockZone { _ in 0 }
+
+    /// The zone that `TZ` or else `/etc/localtime` names, exactly as for `date`.
+    package static let local = ClockZone { seconds in
+        var time = time_t(seconds)
+        var fields = tm()
+        return localtime_r(&time, &fields) == nil ? 0 : Int64(fields.tm_gmtoff)
+    }
+
+    /// A time as RFC 3339 in this zone, such as `2026-03-01T09:00:00+09:00`; `Z` marks UTC.
+    package func text(_ time: WallTime, showsMilliseconds: Bool = false) -> String {
+        let minutes = offset(time.milliseconds / 1_000) / 60
+        let clock = (time + .seconds(minutes * 60)).description.dropLast(showsMilliseconds ? 1 : 5)
+        guard minutes != 0 else { return "\(clock)Z" }
+        let digits = [abs(minutes) / 60, abs(minutes) % 60].map { $0 < 10 ? "0\($0)" : "\($0)" }
+        return "\(clock)\(minutes < 0 ? "-" : "+")\(digits[0]):\(digits[1])"
+    }
+
+    /// A time from the API in this zone; any other text stays as it is.
+    package func text(_ apiTime: String, showsMilliseconds: Bool = false) -> String {
+        guard let written = WrittenTime(apiTime), let time = written.times(in: .utc).first
+        else { return apiTime }
+        return text(time, showsMilliseconds: showsMilliseconds)
+    }
+
+    /// The times at which clocks here show a reading, earliest first.
+    ///
+    /// There is none in the hour that daylight saving time skips, and two in the one it repeats.
+    func times(showing clockMilliseconds: Int64) -> [WallTime] {
+        let seconds = clockMilliseconds / 1_000
+        return Set([offset(seconds - 86_400), offset(seconds + 86_400)])
+            .filter { offset(seconds - $0) == $0 }
+            .map { WallTime(milliseconds: clockMilliseconds - $0 * 1_000) }.sorted()
+    }
+
+    /// When a day begins here, also where daylight saving time skips or repeats midnight.
+    func start(ofDayAt clockMilliseconds: Int64) -> WallTime {
+        let before = offset(clockMilliseconds / 1_000 - 86_400)
+        return times(showing: clockMilliseconds).first
+            ?? WallTime(milliseconds: clockMilliseconds - before * 1_000)
+    }
+}

@@ -1,0 +1,24 @@
+/// Splits text at Unicode scalars.
+///
+/// `String` splits at grapheme clusters, so it misses a separator that a combining mark follows.
+extension StringProtocol {
+    /// The parts between separators, the empty ones too.
+    package func fields(separatedBy separator: Unicode.Scalar) -> [String] {
+        unicodeScalars.split(separator: separator, omittingEmptySubsequences: false)
+            .map { String(String.UnicodeScalarView($0)) }
+    }
+
+    /// The parts before and after the first `=`; `nil` without one.
+    package var keyAndValue: (key: String, value: String)? {
+        let parts = unicodeScalars.split(
+            separator: "=", maxSplits: 1, omittingEmptySubsequences: false
+        ).map { String(String.UnicodeScalarView($0)) }
+        return parts.count == 2 ? (parts[0], parts[1]) : nil
+    }
+
+    /// Whether it is `KEY=VALUE`: a `=` follows the first scalar.
+    package var isAssignment: Bool { unicodeScalars.dropFirst().contains("=") }
+
+    /// Whether it starts with `/`.
+    package var isAbsolutePath: Bool { unicodeScalars.first == "/" }
+}
