@@ -1,7 +1,9 @@
 import AsyncHTTPClient
+import ControlAPI
 import Glibc
 import NIOCore
 import NIOSSL
+import Secrets
 import Synchronization
 
 /// The HTTP clients of this process; they live as long as it does.
@@ -68,7 +70,7 @@ enum HTTPClients {
             tls.trustRoots = .certificates([try NIOSSLCertificate(bytes: der, format: .der)])
         case .authorities(let file):
             tls.certificateVerification = .fullVerification
-            tls.trustRoots = file.map { .file($0) } ?? .default
+            tls.trustRoots = try file.map(authorities) ?? .default
         }
         var configuration = usual
         configuration.tlsConfiguration = tls
@@ -78,6 +80,20 @@ enum HTTPClients {
                 lossOptions.map { channel.setOption($0, value: $1) }, on: channel.eventLoop)
         }
         return configuration
+    }
+
+    /// The certificates in a PEM file, however it was saved, or in a directory of them.
+    private static func authorities(at path: String) throws -> NIOSSLTrustRoots {
+        do {
+            let pem = try TextFile(path: path).normalizedText
+            return .certificates(try NIOSSLCertificate.fromPEMBytes(Array(pem.utf8)))
+        } catch TextFile.Failure.unreadable(EISDIR) {
+            return .file(path)
+        } catch let failure as TextFile.Failure {
+            throw InvalidInput("--ca \(path): the file \(failure)")
+        } catch {
+            throw InvalidInput("--ca \(path): the file holds no certificate in PEM")
+        }
     }
 
     /// Has the kernel ask whether the node's machine is still there, and end the connection if not.

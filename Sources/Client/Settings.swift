@@ -1,6 +1,7 @@
 import ControlAPI
 import Foundation
 import Glibc
+import Secrets
 
 /// Settings of programs as command lines give them.
 enum Settings {
@@ -14,7 +15,7 @@ enum Settings {
     ) throws(InvalidInput) -> [String] {
         var settings: [String] = []
         for word in words {
-            if word.contains("=") {
+            if word.keyAndValue != nil {
                 settings.append(word)
             } else if let value = own(word) {
                 guard let text = String(validating: value, as: UTF8.self) else {
@@ -32,48 +33,48 @@ enum Settings {
     ///
     /// - Throws: `InvalidInput` that names the file, and the line that is wrong.
     static func file(_ path: String) throws(InvalidInput) -> [String] {
-        guard let data = FileManager.default.contents(atPath: path) else {
-            throw InvalidInput("the file \(path) can't be read")
+        let file: TextFile
+        do {
+            file = try TextFile(path: path)
+        } catch {
+            throw InvalidInput("the file \(path) \(error)")
         }
-        return try lines(Array(data), of: path)
+        return try lines(file, of: path)
     }
 
-    /// The settings in a file's bytes: one on a line, which may have blanks before it.
+    /// The settings in a file: one on a line, which may have blanks before it.
     ///
     /// Empty lines and those that begin with `#` say nothing. `own` looks for values here.
     static func lines(
-        _ bytes: [UInt8], of file: String, own: (String) -> [UInt8]? = Settings.own
+        _ file: TextFile, of path: String, own: (String) -> [UInt8]? = Settings.own
     ) throws(InvalidInput) -> [String] {
-        // Editors of Windows begin with a mark, and put a carriage return before each line's end.
-        let bytes = bytes.starts(with: byteOrderMark) ? bytes.dropFirst(3) : bytes[...]
         var settings: [String] = []
-        let lines = bytes.split(separator: 10, omittingEmptySubsequences: false)
-        for (index, line) in lines.enumerated() {
+        for line in file.lines where !line.isBlankOrComment {
             do {
-                settings += try setting(line.last == 13 ? line.dropLast() : line, own)
+                settings += try setting(line, own)
             } catch {
-                throw InvalidInput("\(file):\(index + 1): \(error.cause)")
+                throw InvalidInput("\(path):\(line.number): \(error.cause)")
             }
         }
         return settings
     }
 
-    private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
-
-    /// What a line of a file sets, if anything.
+    /// What a line of a file sets, if anything; a value keeps its quotes and blanks, as with docker.
     private static func setting(
-        _ line: ArraySlice<UInt8>, _ own: (String) -> [UInt8]?
+        _ line: TextFile.Line, _ own: (String) -> [UInt8]?
     ) throws(InvalidInput) -> [String] {
-        guard let whole = String(validating: line, as: UTF8.self) else {
-            throw InvalidInput("the line is not UTF-8")
+        guard line.isUTF8 else {
+            throw InvalidInput("the line is not UTF-8; save the file as UTF-8")
         }
-        let text = whole.drop(while: \.isWhitespace)
-        if text.isEmpty || text.hasPrefix("#") { return [] }
-        let name = text.prefix { $0 != "=" }
-        guard !name.isEmpty, !name.contains(where: \.isWhitespace) else {
+        let text = String(
+            String.UnicodeScalarView(
+                line.text.unicodeScalars.drop(while: \.properties.isWhitespace)))
+        let key = text.keyAndValue?.key
+        let name = key ?? TextFile.trimmed(text)
+        guard !name.isEmpty, !name.unicodeScalars.contains(where: \.properties.isWhitespace) else {
             throw InvalidInput("'\(name)' is no variable's name; write KEY=VALUE or KEY")
         }
-        return try taken(from: [String(text)], own: own)
+        return try taken(from: [key == nil ? name : text], own: own)
     }
 
     /// The value of a variable of this process, as it is.

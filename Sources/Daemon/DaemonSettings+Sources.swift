@@ -1,3 +1,4 @@
+import ControlAPI
 import Foundation
 import NodeIO
 import Secrets
@@ -12,19 +13,29 @@ extension DaemonSettings {
             guard known.contains(option) else { continue }
             values[option] =
                 repeatable.contains(option)
-                ? value.split(separator: ",").map(String.init) : [value]
+                ? value.fields(separatedBy: ",").map(TextFile.trimmed).filter { !$0.isEmpty }
+                : [value]
         }
         return values
     }
 
+    /// The options in several configuration files, read in order as if they were one.
+    static func files(_ paths: [String]) throws -> [String: [String]] {
+        guard !paths.isEmpty else { return try file(nil) }
+        return try paths.reduce(into: [:]) { $0.merge(try file($1), uniquingKeysWith: +) }
+    }
+
+    /// The options in a configuration file, by default in the one that `MAGPIE_CONFIG` names.
     static func file(_ path: String?) throws -> [String: [String]] {
-        guard let path = path ?? ProcessInfo.processInfo.environment["MAGPIE_CONFIG"] else {
-            return [:]
+        let named = ProcessInfo.processInfo.environment["MAGPIE_CONFIG"]
+        guard let path = path ?? (named == "" ? nil : named) else { return [:] }
+        let file: TextFile
+        do {
+            file = try TextFile(path: path)
+        } catch {
+            throw StartFailure("--config \(path): the file \(error)")
         }
-        guard let text = try? String(contentsOfFile: path, encoding: .utf8) else {
-            throw StartFailure("--config \(path): there is no such file, or it can't be read")
-        }
-        let values = try parse(text, path: path)
+        let values = try parse(file, path: path)
         guard values["token"] == nil || SecretInput.isPrivate(path) else {
             throw StartFailure(
                 "--config \(path): holds a token, and others can read it; take the token out (a "
@@ -33,25 +44,37 @@ extension DaemonSettings {
         return values
     }
 
-    static func parse(_ text: String, path: String) throws -> [String: [String]] {
+    static func parse(_ file: TextFile, path: String) throws -> [String: [String]] {
         var values: [String: [String]] = [:]
-        for (number, line) in text.split(separator: "\n", omittingEmptySubsequences: false)
-            .enumerated()
-        {
-            let content = line.trimmingCharacters(in: .whitespaces)
-            if content.isEmpty || content.hasPrefix("#") { continue }
-            guard let equals = content.firstIndex(of: "=") else {
-                throw StartFailure("\(path), line \(number + 1): write 'option = value'")
-            }
-            let option = content[..<equals].trimmingCharacters(in: .whitespaces)
-            let value = content[content.index(after: equals)...].trimmingCharacters(
-                in: .whitespaces)
-            guard known.contains(option) else {
-                throw StartFailure("\(path), line \(number + 1): there is no option '\(option)'")
-            }
+        for line in file.lines where !line.isBlankOrComment {
+            let (option, value) = try setting(in: line, at: "\(path), line \(line.number)")
             values[option, default: []].append(value)
         }
         return values
+    }
+
+    private static func setting(
+        in line: TextFile.Line, at place: String
+    ) throws -> (option: String, value: String) {
+        guard let (key, rest) = line.text.keyAndValue else {
+            throw StartFailure("\(place): write 'option = value'")
+        }
+        let (option, written) = (TextFile.trimmed(key), TextFile.trimmed(rest))
+        guard known.contains(option) else {
+            throw StartFailure("\(place): there is no option '\(option)'")
+        }
+        let bare = WrittenValue.bare(written)
+        // A node must keep finding a directory such as "/srv/disk #2".
+        if bare != written, FileManager.default.fileExists(atPath: written) {
+            return (option, written)
+        }
+        guard let bare else {
+            throw StartFailure("\(place): the quotes must enclose the whole value of '\(option)'")
+        }
+        guard line.isUTF8 || !bare.unicodeScalars.contains("\u{FFFD}") else {
+            throw StartFailure("\(place): the value is not UTF-8; save the file as UTF-8")
+        }
+        return (option, bare)
     }
 
     /// The port of nodes that name none.

@@ -16,25 +16,26 @@ package enum SecretInput {
 
     private static let remedy = "give the token alone, as one word on the first line"
 
-    /// Reads the first line of a file or pipe that nobody else can read.
+    /// Reads the first line that is no comment from a file or pipe that nobody else can read.
     ///
     /// - Throws: When it is open to others, can't be read, or is empty or longer than `sizeBytesMax`.
     package static func file(_ path: String) throws(Failure) -> String {
         let subject = "--token-file \(path)"
-        guard let file = fopen(path, "re") else {
+        guard access(path, R_OK) == 0 else {
             throw Failure("\(subject): there is no such file, or it can't be read")
         }
-        defer { fclose(file) }
         guard isPrivate(path) else {
             throw Failure("\(subject): others can read it; run: chmod 600 \(path)")
         }
-        var bytes = [UInt8](repeating: 0, count: sizeBytesMax + 1)
-        let count = Int(fread(&bytes, 1, bytes.count, file))
-        guard ferror(file) == 0 else { throw Failure("\(subject): it can't be read") }
-        guard count <= sizeBytesMax else {
+        let file: TextFile
+        do {
+            file = try TextFile(path: path, sizeBytesMax: sizeBytesMax)
+        } catch .tooLarge {
             throw Failure("\(subject): it is too long for a token; \(remedy)")
+        } catch {
+            throw Failure("\(subject): the file \(error)")
         }
-        return try line(String(decoding: bytes[..<count], as: UTF8.self), of: subject)
+        return try token(in: file, of: subject)
     }
 
     /// Whether a file is there, and for its owner alone.
@@ -50,7 +51,7 @@ package enum SecretInput {
     ///
     /// - Throws: When the line is not one word of at most `sizeBytesMax`; the terminal is as it was.
     package static func input(prompt: String) throws(Failure) -> String {
-        guard isatty(0) != 0 else { return try line(readLine() ?? "", of: "the input") }
+        guard isatty(0) != 0 else { return try token(in: inputLine(), of: "the input") }
         guard tcgetattr(0, &shown) == 0 else {
             throw Failure("the terminal can't be told to hide what is typed")
         }
@@ -68,14 +69,27 @@ package enum SecretInput {
             FileHandle.standardError.write(Data("\n".utf8))
         }
         FileHandle.standardError.write(Data(prompt.utf8))
-        return try line(readLine() ?? "", of: "the terminal")
+        return try token(in: inputLine(), of: "the terminal")
     }
 
-    private static func line(_ text: String, of source: String) throws(Failure) -> String {
-        let line = text.split(whereSeparator: \.isNewline).first.map(String.init) ?? ""
-        let token = line.trimmingCharacters(in: .whitespaces)
-        guard !token.isEmpty, token.utf8.count <= sizeBytesMax,
-            !token.contains(where: \.isWhitespace)
+    /// One line of standard input; `nil` when it is too long, or no text.
+    private static func inputLine() -> TextFile? {
+        var bytes: [UInt8] = []
+        while bytes.last != 0x0A, let byte = UInt8(exactly: getchar()) {
+            guard bytes.count <= sizeBytesMax else { return nil }
+            bytes.append(byte)
+        }
+        // In little-endian UTF-16 a NUL byte completes the line feed.
+        let isWide = bytes.starts(with: [0xFF, 0xFE]) || bytes.dropFirst().first == 0
+        if isWide, bytes.last == 0x0A { bytes.append(0) }
+        return try? TextFile(bytes: bytes)
+    }
+
+    private static func token(in file: TextFile?, of source: String) throws(Failure) -> String {
+        guard let line = file?.lines.first(where: { !$0.isBlankOrComment }),
+            let token = WrittenValue.bare(line.text), !token.isEmpty,
+            token.utf8.count <= sizeBytesMax,
+            !token.unicodeScalars.contains(where: \.properties.isWhitespace)
         else { throw Failure("there is no token in \(source); \(remedy)") }
         return token
     }

@@ -3,6 +3,7 @@ import ControlAPI
 import Foundation
 import Glibc
 import NIOHTTP1
+import Secrets
 import Testing
 
 @testable import Client
@@ -109,7 +110,7 @@ import Testing
 
     @Test func `a file of settings is read as docker does it`() throws {
         let text = "\u{FEFF}A=1\r\n\n  # no\n\t B= b # c \nHOME\nNONE\n#C=1\nD=\nE=x=y"
-        let settings = try Settings.lines(Array(text.utf8), of: "f") { name in
+        let settings = try Settings.lines(TextFile(bytes: Array(text.utf8)), of: "f") { name in
             name == "HOME" ? Array("/h".utf8) : nil
         }
         #expect(settings == ["A=1", "B= b # c ", "HOME=/h", "D=", "E=x=y"])
@@ -132,7 +133,7 @@ import Testing
     ])
     func `what is wrong in a file of settings is named with its line`(row: BadFile) {
         let error = #expect(throws: InvalidInput.self) {
-            try Settings.lines(row.bytes, of: "f") { _ in [0xE9] }
+            try Settings.lines(TextFile(bytes: row.bytes), of: "f") { _ in [0xE9] }
         }
         #expect(error?.cause.hasPrefix(row.words) == true, "\(error as Any)")
     }
@@ -140,7 +141,10 @@ import Testing
     @Test func `a file of settings that is not there is named with its option`() throws {
         let command = try RunCommand.parse(["--env-file", "/nonexistent/env", "true"])
         let failure = #expect(throws: ClientFailure.self) { try command.spec() }
-        #expect(failure?.message == "run: --env-file: the file /nonexistent/env can't be read")
+        #expect(
+            failure?.message
+                == "run: --env-file: the file /nonexistent/env can't be read (No such file or directory)"
+        )
     }
 }
 

@@ -1,6 +1,7 @@
 import Foundation
 import Gossip
 import Model
+import Secrets
 import Testing
 
 @testable import Daemon
@@ -185,10 +186,15 @@ extension DataDirectoryTests {
 @Suite struct SettingsTests {
     @Test func `a file's options are read, and unknown ones named`() throws {
         let values = try DaemonSettings.parse(
-            "# comment\nname = alpha\nlabel = a=1\nlabel = b=2\n", path: "f")
+            TextFile(bytes: Array("# comment\nname = alpha\nlabel = a=1\nlabel = b=2\n".utf8)),
+            path: "f")
         #expect(values == ["name": ["alpha"], "label": ["a=1", "b=2"]])
-        #expect(throws: StartFailure.self) { try DaemonSettings.parse("nmae = x", path: "f") }
-        #expect(throws: StartFailure.self) { try DaemonSettings.parse("name", path: "f") }
+        #expect(throws: StartFailure.self) {
+            try DaemonSettings.parse(TextFile(bytes: Array("nmae = x".utf8)), path: "f")
+        }
+        #expect(throws: StartFailure.self) {
+            try DaemonSettings.parse(TextFile(bytes: Array("name".utf8)), path: "f")
+        }
     }
 
     @Test(arguments: [
