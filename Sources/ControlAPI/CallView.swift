@@ -38,7 +38,7 @@ package struct ExecRequest: Codable, Hashable, Sendable {
         }
         var program = CallProgram(command: command)
         program.environment = environment ?? []
-        for setting in program.environment where !setting.dropFirst().contains("=") {
+        for setting in program.environment where !setting.isAssignment {
             throw InvalidInput(field: "environment", "\(setting) is not KEY=VALUE")
         }
         if let workdir {

@@ -126,7 +126,7 @@ extension Quantities {
 
     /// `PATH[:size=SIZE]`.
     package static func tmpfs(_ text: String) throws(InvalidInput) -> TmpfsMount {
-        let parts = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
+        let parts = text.fields(separatedBy: ":")
         guard parts.count <= 2, ContainerOptions.isMountTarget(parts[0]),
             parts[0].utf8.count <= ContainerOptions.textSizeBytesMax
         else {

@@ -24,8 +24,8 @@ package struct TaskChoice: Hashable, Sendable {
     package func contains(name: String?, labels: [String]) -> Bool {
         guard names.isEmpty || name.map({ names.contains($0) }) ?? false else { return false }
         return self.labels.allSatisfy { wanted in
-            wanted.contains("=")
-                ? labels.contains(wanted) : labels.contains { $0.hasPrefix("\(wanted)=") }
+            wanted.keyAndValue != nil
+                ? labels.contains(wanted) : labels.contains { $0.keyAndValue?.key == wanted }
         }
     }
 
@@ -41,7 +41,7 @@ package struct TaskChoice: Hashable, Sendable {
 
     /// Whether a task can have this label.
     static func isLabel(_ text: String) -> Bool {
-        text.utf8.count <= labelSizeBytesMax && text.dropFirst().contains("=")
+        text.utf8.count <= labelSizeBytesMax && text.isAssignment
             && !text.unicodeScalars.contains { $0.value < 0x20 || $0.value == 0x7F }
     }
 }
@@ -67,7 +67,7 @@ extension SpecView {
         guard labels.count <= TaskChoice.labelCountMax else {
             throw InvalidInput(field: "labels", "more than \(TaskChoice.labelCountMax) of them")
         }
-        guard Set(labels.map { $0.prefix { $0 != "=" } }).count == labels.count else {
+        guard Set(labels.map { $0.keyAndValue?.key }).count == labels.count else {
             throw InvalidInput(field: "labels", "one key has two values")
         }
         spec.labels = labels

@@ -59,7 +59,7 @@ struct APITokenCommand: ParsableCommand {
             for token in try LocalAPI(dataDirectory: directory).apiTokens() {
                 print(
                     TokenCommand.row(
-                        token.name, token.expires, token.role.rawValue,
+                        token.name, ClockZone.local.text(token.expires), token.role.rawValue,
                         token.revoked ? "revoked" : "good"))
             }
         }

@@ -57,7 +57,7 @@ struct TokenCommand: ParsableCommand {
                 let limit = token.usesMax.map { " of \($0)" } ?? ""
                 print(
                     TokenCommand.row(
-                        token.name, token.expires, "\(token.uses)\(limit)",
+                        token.name, ClockZone.local.text(token.expires), "\(token.uses)\(limit)",
                         TokenCommand.state(of: token)))
             }
         }

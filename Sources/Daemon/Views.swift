@@ -35,7 +35,7 @@ extension TaskView {
     init(whole task: TaskStatus) {
         self.init(task)
         var asked = SpecView(task.spec)
-        asked.environment = asked.environment?.map { String($0.prefix { $0 != "=" }) }
+        asked.environment = asked.environment?.map { $0.keyAndValue?.key ?? $0 }
         spec = asked
     }
 }

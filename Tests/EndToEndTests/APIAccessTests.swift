@@ -181,6 +181,8 @@ struct APIAccessTests {
             printf 'subjectAltName=IP:\(host)' > ext
             openssl x509 -req -in api.csr -CA ca.pem -CAkey ca.key -CAcreateserial -days 2 \
             -extfile ext -out api.pem
+            # As PowerShell saves them.
+            for f in ca.pem api.pem api.key; do sed 's/$/\\r/' $f | iconv -t UTF-16 >new; mv new $f; done
             chmod 600 api.key
             """
         let made = try await Program.run("/bin/sh", ["-c", script])

@@ -6,6 +6,7 @@ import Glibc
 import Model
 import NIOSSL
 import NodeIO
+import Secrets
 
 /// The certificate that a node's API shows, and its key.
 struct APICertificate: Sendable {
@@ -36,13 +37,17 @@ struct APICertificate: Sendable {
         }
         do {
             return try APICertificate(
-                chain: try NIOSSLCertificate.fromPEMFile(certificate),
-                key: try NIOSSLPrivateKey(file: key, format: .pem))
+                chain: try NIOSSLCertificate.fromPEMBytes(pem(at: certificate)),
+                key: try NIOSSLPrivateKey(bytes: pem(at: key), format: .pem))
         } catch {
             throw StartFailure(
                 "--api-cert \(certificate), --api-key \(key): these are no certificate in PEM and "
                     + "the key that belongs to it (\(error))")
         }
+    }
+
+    private static func pem(at path: String) throws -> [UInt8] {
+        Array(try TextFile(path: path).normalizedText.utf8)
     }
 
     /// The one that is kept in the data directory; made when there is none.
