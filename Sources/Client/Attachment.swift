@@ -209,7 +209,7 @@ struct Attachment {
     /// Lines that have no end yet are shown when nothing follows.
     private func showRest(_ stamps: LineStamps?) {
         guard var stamps else { return }
-        for (isError, bytes) in stamps.finish() { Output.write(bytes, to: isError ? 2 : 1) }
+        for (isError, bytes) in stamps.finish() { try? Output.deliver(bytes, to: isError ? 2 : 1) }
     }
 
     private func show(_ frame: LogFrame, _ stamps: inout LineStamps?) throws {
@@ -218,11 +218,24 @@ struct Attachment {
         let isError = frame.stream == "stderr"
         guard isError ? showsStderr : showsStdout else { return }
         let bytes =
-            stamps?.take(data, isError: isError, time: frame.time ?? "") ?? Array(data)
-        guard Output.write(bytes, to: isError ? 2 : 1) else {
-            throw ClientFailure(
-                "nobody reads the output any more; the task goes on: client logs \(task)",
-                code: 128 + SIGPIPE)
+            stamps?.take(
+                data, isError: isError,
+                time: ClockZone.local.text(frame.time ?? "", showsMilliseconds: true))
+            ?? Array(data)
+        do {
+            try Output.deliver(bytes, to: isError ? 2 : 1)
+        } catch {
+            guard isInteractive else { throw error.ending(errorCode: 1) }
+            guard !Output.isHungUp(error.descriptor) else {
+                throw ClientFailure(
+                    "the terminal was closed; the task goes on: client logs \(task)",
+                    code: WriteFailure.closedPipeExitCode)
+            }
+            // `Interrupts.heedTerminal` ends the task before this is shown.
+            throw error.ending(
+                errorCode: 125,
+                advice: "the task is told to end, if it still runs; its output: client logs \(task)"
+            )
         }
     }
 
@@ -243,6 +256,10 @@ struct Attachment {
     static func code(of task: TaskView, name: String? = nil) -> Int32 {
         let subject = name.map { "task \($0)" } ?? "the task"
         if let words = words(on: task) { Output.error("client: \(subject) \(words)") }
+        let hint = ShellHint.text(
+            for: task.command, exitCode: task.exitCode, reason: task.reason,
+            invocation: "client run")
+        if let hint { Output.error(hint) }
         switch task.state {
         case "complete": return 0
         case "failed":

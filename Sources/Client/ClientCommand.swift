@@ -31,6 +31,10 @@ struct ClientCommand: AsyncParsableCommand {
         // A reader that went away (`client list | head`) is no reason to die by a signal.
         signal(SIGPIPE, SIG_IGN)
         let words = withNodeBehindCommand(Array(CommandLine.arguments.dropFirst()))
+        // Commands that exit with a program's code have one of their own for errors, as with docker.
+        let ownErrorCode: Int32? = ["run", "wait", "exec"].contains(words.first) ? 125 : nil
+        var code: Int32 = 0
+        var advice = ""
         do {
             try checkArguments()
             var command = try parseAsRoot(words)
@@ -39,19 +43,23 @@ struct ClientCommand: AsyncParsableCommand {
             } else {
                 try command.run()
             }
+            if command is RunCommand { advice = "; the task was submitted: client list" }
         } catch let failure as ClientFailure {
             Output.error("client: \(failure.message)")
             Glibc.exit(failure.code)
+        } catch let ending as ExitCode {
+            code = ending.rawValue
         } catch {
-            // Bad usage of what ends with a program's code is an error of ours, as with docker.
-            let endsAsProgram = ["run", "wait", "exec"].contains(words.first)
-            let code = exitCode(for: error)
-            if endsAsProgram, !code.isSuccess, !(error is ExitCode) {
-                Output.error(fullMessage(for: error))
-                Glibc.exit(125)
-            }
-            exit(withError: error)
+            code = exitCode(for: error).rawValue
+            let text = TerminalText.escapedLines(fullMessage(for: error)) + "\n"
+            try? Output.deliver(text.utf8, to: code == 0 ? 1 : 2)
+            if code != 0 { Glibc.exit(ownErrorCode ?? code) }
         }
+        if let failure = Output.failure, !failure.isClosedPipe {
+            Output.error("client: \(failure.message)\(advice)")
+            code = ownErrorCode ?? 1
+        }
+        Glibc.exit(code)
     }
 
     /// Looks at the command line as it was given: Swift has put other characters in the place of

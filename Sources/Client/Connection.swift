@@ -67,8 +67,8 @@ struct Connection: Sendable {
 
     /// What precedes the paths of a local socket; `nil` when the name means another place.
     private static func socket(of name: String) throws -> String? {
-        if name.hasPrefix("unix:") {
-            let path = String(name.dropFirst(5))
+        if name.utf8.starts(with: "unix:".utf8) {
+            let path = String(decoding: name.utf8.dropFirst(5), as: UTF8.self)
             guard !path.isEmpty else {
                 throw InvalidInput("--node \(name): the path of the socket is missing")
             }

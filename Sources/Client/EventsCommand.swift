@@ -72,7 +72,7 @@ struct EventsCommand: AsyncParsableCommand {
     private func followCluster(_ connection: Connection) async throws {
         for try await data in try await stream(connection, APIPaths.events) {
             switch output {
-            case .json: try Output.line(String(decoding: data, as: UTF8.self), isFollowed: true)
+            case .json: try Output.line(JSONText(data), isFollowed: true)
             case .table:
                 if let task = try? JSONDecoder().decode(TaskView.self, from: data) {
                     let last = TaskEvent.history(of: task).last
@@ -92,10 +92,10 @@ struct EventsCommand: AsyncParsableCommand {
             node: connection.name)
     }
 
-    static func line(_ event: TaskEvent) throws -> String {
+    static func line(_ event: TaskEvent) throws -> JSONText {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        return String(decoding: try encoder.encode(event), as: UTF8.self)
+        return JSONText(try encoder.encode(event))
     }
 }
 
@@ -124,7 +124,7 @@ struct TaskEvent: Codable, Hashable {
 
     /// For people.
     var line: String {
-        var words = [time ?? "-", event]
+        var words = [ClockZone.local.text(time ?? "-", showsMilliseconds: true), event]
         if let attempt { words.append("attempt=\(attempt)") }
         if let node { words.append("node=\(node)") }
         if let token { words.append("token=\(token)") }

@@ -50,6 +50,10 @@ struct ExecCommand: AsyncParsableCommand {
             let end = try await follow(body, connection, terminal)
             terminal?.restore()
             if let failure = end.failure { Output.error("client: \(failure)") }
+            let hint = ShellHint.text(
+                for: request.command, exitCode: end.exitCode, reason: end.failure ?? "",
+                invocation: "client exec \(task)")
+            if let hint { Output.error(hint) }
             throw ExitCode(end.exitCode ?? 125)
         }
     }
@@ -80,8 +84,10 @@ struct ExecCommand: AsyncParsableCommand {
     }
 
     private func show(_ data: Data, of stream: String?) throws {
-        guard Output.write(data, to: stream == "stderr" ? 2 : 1) else {
-            throw ClientFailure("nobody reads the output any more", code: 128 + SIGPIPE)
+        do {
+            try Output.deliver(data, to: stream == "stderr" ? 2 : 1)
+        } catch {
+            throw error.ending(errorCode: 125)
         }
     }
 

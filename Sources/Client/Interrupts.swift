@@ -108,18 +108,20 @@ final class Interrupts: @unchecked Sendable {
     /// Waits until what was begun to end the task is done.
     func settle() async { await lock.withLock { ending }?.value }
 
-    /// Does what SIGHUP asks for when the terminal was closed, but that has not come yet: output that
-    /// can't be written any more ends the client first.
+    /// Ends the task as on SIGHUP when its output can't be written: the terminal was closed (its
+    /// SIGHUP comes later), the reader of a pipe has gone, or a write has failed.
     ///
-    /// - Returns: Whether the task is being ended.
+    /// - Returns: Whether the task is being ended because the terminal was closed.
     func heedTerminal() -> Bool {
-        guard ends.contains(SIGHUP), Output.isHungUp(1) || Output.isHungUp(2) else { return false }
+        let isHungUp = Output.isHungUp(1) || Output.isHungUp(2)
+        // Under `nohup` a task outlives the terminal.
+        guard isHungUp ? ends.contains(SIGHUP) : Output.failure != nil else { return false }
         let (connection, isTold) = lock.withLock {
             isTerminalHeeded = true
             return (self.connection, ending != nil)
         }
         if let connection, !isTold { end(SIGHUP, connection) }
-        return true
+        return isHungUp
     }
 
     /// Listens no more.

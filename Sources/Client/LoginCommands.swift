@@ -46,7 +46,7 @@ struct LoginCommand: AsyncParsableCommand {
             let connection = try Connection(node, login: login)
             let access = try await LoginCommand.access(connection, isPinned: ca == nil)
             try LoginBook().set(login, for: node)
-            let expiry = access.expires.map { ", until \($0)" } ?? ""
+            let expiry = access.expires.map { ", until \(ClockZone.local.text($0))" } ?? ""
             Output.error("logged in to \(node) with the role \(access.role.rawValue)\(expiry)")
         }
     }

@@ -48,7 +48,9 @@ struct NodesListCommand: AsyncParsableCommand {
                 row += [
                     node.eligible ? "yes" : "no", "\(node.incarnation)", node.version,
                     node.labels.isEmpty ? "-" : node.labels.joined(separator: ","), node.id,
-                    node.evicted.map { "\($0) at \(node.evictedBy ?? "?")" } ?? "-",
+                    node.evicted.map {
+                        "\(ClockZone.local.text($0, showsMilliseconds: true)) at \(node.evictedBy ?? "?")"
+                    } ?? "-",
                 ]
             }
             table.rows.append(row)

@@ -1,23 +1,42 @@
 import ArgumentParser
+import ControlAPI
 import Foundation
 import Glibc
+import Synchronization
 
 /// Writes to the standard streams without a buffer of our own.
 enum Output {
-    /// - Returns: Whether all was written; `false` when nobody reads any more.
+    private static let firstFailure = Mutex<WriteFailure?>(nil)
+
+    /// The first failure to write a result or a task's output; the client's own notices don't count.
+    static var failure: WriteFailure? { firstFailure.withLock { $0 } }
+
+    /// Writes bytes as they are.
+    ///
+    /// - Returns: Why not all of them were written, if so.
     @discardableResult
-    static func write(_ bytes: some Collection<UInt8>, to descriptor: Int32) -> Bool {
+    static func write(_ bytes: some Collection<UInt8>, to descriptor: Int32) -> WriteFailure? {
         let bytes = Array(bytes)
         var written = 0
         while written < bytes.count {
-            let count = bytes[written...].withUnsafeBytes {
-                Glibc.write(descriptor, $0.baseAddress, $0.count)
+            let (count, code) = bytes[written...].withUnsafeBytes {
+                (Glibc.write(descriptor, $0.baseAddress, $0.count), errno)
             }
-            if count < 0, isPassing(errno, on: descriptor, for: POLLOUT) { continue }
-            guard count > 0 else { return false }
+            if count < 0, isPassing(code, on: descriptor, for: POLLOUT) { continue }
+            guard count > 0 else {
+                return WriteFailure(descriptor: descriptor, code: count < 0 ? code : EIO)
+            }
             written += count
         }
-        return true
+        return nil
+    }
+
+    /// Writes a result or a task's output, and records a failure in `failure`.
+    static func deliver(_ bytes: some Collection<UInt8>, to descriptor: Int32) throws(WriteFailure)
+    {
+        guard let failure = write(bytes, to: descriptor) else { return }
+        firstFailure.withLock { $0 = $0 ?? failure }
+        throw failure
     }
 
     /// Whether a read or write that failed is to be tried again; waits until that makes sense.
@@ -42,19 +61,44 @@ enum Output {
         return poll(&entry, 1, 0) > 0 && entry.revents & Int16(POLLHUP) != 0
     }
 
-    static func line(_ text: String) { write((text + "\n").utf8, to: 1) }
+    /// Writes one line with its control characters escaped; a failure is reported at the exit.
+    static func line(_ text: String) { try? line(text, isFollowed: false) }
+
+    /// Writes JSON; a failure is reported at the exit.
+    static func line(_ json: JSONText) { try? line(json, isFollowed: false) }
 
     /// Writes a line of many, of which more come while somebody follows.
     ///
-    /// - Throws: `ExitCode`, that of a program that SIGPIPE has ended, when nobody reads what is
-    ///   followed any more.
+    /// - Throws: `ExitCode`, that of a program that SIGPIPE has ended, when what is followed can't be
+    ///   written any more.
     static func line(_ text: String, isFollowed: Bool) throws {
-        guard write((text + "\n").utf8, to: 1) || !isFollowed else {
-            throw ExitCode(128 + SIGPIPE)
+        try line(escaped: TerminalText.escaped(text), isFollowed: isFollowed)
+    }
+
+    /// The same for JSON.
+    static func line(_ json: JSONText, isFollowed: Bool) throws {
+        try line(escaped: json.text, isFollowed: isFollowed)
+    }
+
+    private static func line(escaped text: String, isFollowed: Bool) throws {
+        do {
+            try deliver((text + "\n").utf8, to: 1)
+        } catch {
+            if isFollowed { throw ExitCode(WriteFailure.closedPipeExitCode) }
         }
     }
 
-    static func error(_ text: String) { write((text + "\n").utf8, to: 2) }
+    /// Writes one line to standard error, with its control characters escaped.
+    static func error(_ text: String) { write((TerminalText.escaped(text) + "\n").utf8, to: 2) }
+}
+
+/// Encoded JSON that is safe to show in a terminal.
+struct JSONText {
+    let text: String
+
+    init(_ encoded: Data) {
+        text = TerminalText.escapedJSON(String(decoding: encoded, as: UTF8.self))
+    }
 }
 
 /// A table for people: columns as wide as their widest cell.
@@ -65,8 +109,9 @@ struct Table {
         rows = [header]
     }
 
-    /// The lines, without blanks at their ends.
+    /// The lines, with control characters escaped and without blanks at their ends.
     var lines: [String] {
+        let rows = rows.map { $0.map(TerminalText.escaped) }
         let columns = rows.map(\.count).max() ?? 0
         let widths = (0..<columns).map { column in
             rows.map { column < $0.count ? $0[column].count : 0 }.max() ?? 0
@@ -86,8 +131,8 @@ struct Table {
 }
 
 /// JSON for people and programs alike.
-func json(_ value: some Encodable) throws -> String {
+func json(_ value: some Encodable) throws -> JSONText {
     let encoder = JSONEncoder()
     encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
-    return String(decoding: try encoder.encode(value), as: UTF8.self)
+    return JSONText(try encoder.encode(value))
 }

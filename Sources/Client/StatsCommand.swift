@@ -35,9 +35,7 @@ struct StatsCommand: AsyncParsableCommand {
             var marks: [String: Mark] = [:]
             while true {
                 let stats = try await measure(connection)
-                for line in try lines(of: stats, &marks) {
-                    try Output.line(line, isFollowed: follow)
-                }
+                try show(stats, &marks)
                 guard follow, !stats.isEmpty else { return }
                 try await Task.sleep(for: StatsCommand.interval)
             }
@@ -64,12 +62,10 @@ struct StatsCommand: AsyncParsableCommand {
         return stats
     }
 
-    private func lines(
-        of stats: [StatsView], _ marks: inout [String: Mark]
-    ) throws -> [String] {
+    private func show(_ stats: [StatsView], _ marks: inout [String: Mark]) throws {
         switch list.output {
-        case .json: return [try json(stats)]
-        case .name: return stats.map(\.id)
+        case .json: try Output.line(try json(stats), isFollowed: follow)
+        case .name: for task in stats { try Output.line(task.id, isFollowed: follow) }
         case .table, .wide:
             var table = Table(
                 header: [
@@ -85,7 +81,7 @@ struct StatsCommand: AsyncParsableCommand {
                     "\(task.pids)",
                 ])
             }
-            return table.lines
+            for line in table.lines { try Output.line(line, isFollowed: follow) }
         }
     }
 

@@ -69,14 +69,15 @@ struct ListCommand: AsyncParsableCommand {
         var row = [
             task.id, shownState(of: task),
             task.exitCode.map { "\($0)" } ?? "-", task.node ?? "-", "\(task.attempt)",
-            String(task.submitted.dropLast(5)), task.name ?? "-",
+            ClockZone.local.text(task.submitted), task.name ?? "-",
             isWide ? command : String(command.prefix(48)),
         ]
         if isWide {
             let labels = (task.labels ?? []).joined(separator: ",")
             row += [
-                labels.isEmpty ? "-" : labels, task.token ?? "-", task.started ?? "-",
-                task.ended ?? "-",
+                labels.isEmpty ? "-" : labels, task.token ?? "-",
+                ClockZone.local.text(task.started ?? "-", showsMilliseconds: true),
+                ClockZone.local.text(task.ended ?? "-", showsMilliseconds: true),
                 task.reason.isEmpty ? "-" : task.reason,
             ]
         }
@@ -126,7 +127,7 @@ extension StatusCommand {
             ])
         for attempt in attempts {
             let times = [attempt.claimed, attempt.started, attempt.ended].map {
-                $0.map { String($0.dropLast(5)) } ?? "-"
+                ClockZone.local.text($0 ?? "-")
             }
             table.rows.append(
                 [
@@ -152,7 +153,8 @@ struct LogsCommand: AsyncParsableCommand {
     var attempt: UInt32?
     @Option(
         help: """
-            Nothing older: 10m (before now), 2026-11-24T10:00:00Z, or seconds since 1970.
+            Nothing older: 10m (before now), 2026-11-24T10:00:00 (local time, unless Z or an \
+            offset follows), or seconds since 1970.
             """)
     var since: String?
     @Option(help: "Nothing newer; the same forms.") var until: String?
@@ -198,7 +200,7 @@ struct LogsCommand: AsyncParsableCommand {
             guard let text else { continue }
             let time: WallTime
             do {
-                time = try Quantities.time(text, now: now)
+                time = try Quantities.time(text, now: now, zone: .local)
             } catch {
                 throw ClientFailure("--\(name): \(error.description)")
             }

@@ -33,7 +33,7 @@ import Testing
         try #require(openpty(&far, &near, nil, nil, nil) == 0)
         #expect(!Output.isHungUp(near))
         close(far)
-        #expect(!Output.write([1], to: near))
+        #expect(Output.write([1], to: near)?.code == EIO)
         #expect(Output.isHungUp(near))
         close(near)
         var ends: [Int32] = [0, 0]

@@ -117,12 +117,11 @@ struct ClientCommandTests {
         let result = try await Program.run(
             "/bin/sh", ["-c", head], environment: cluster.nodes[0].environment)
         #expect(result.output == "y\n")
-        #expect(result.errors.contains("the task goes on"), "\(result.errors)")
+        #expect(result.errors.contains("the task is told to end"), "\(result.errors)")
         #expect(try String(contentsOfFile: closed, encoding: .utf8) == "141\n")
         let id = result.errors.split(separator: " ").last.map(String.init) ?? ""
-        let canceled = try await cluster.nodes[1].client(
-            "cancel", id.trimmingCharacters(in: .newlines))
-        #expect(canceled.code == 0, "\(canceled.errors)")
+        let ended = try await cluster.nodes[1].client("wait", id.trimmingCharacters(in: .newlines))
+        #expect(ended.code == 128 + SIGHUP, "\(ended.errors)")
     }
 
     /// How many read one task's output at a time.

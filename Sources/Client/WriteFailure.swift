@@ -1,0 +1,33 @@
+import Glibc
+
+/// A failed write to standard output or standard error.
+struct WriteFailure: Error, Equatable {
+    let descriptor: Int32
+    /// The `errno`.
+    let code: Int32
+
+    /// The exit code of a program that SIGPIPE has ended.
+    static let closedPipeExitCode = 128 + SIGPIPE
+
+    /// Whether the reader has gone, as `head` does; that is no error of the client.
+    var isClosedPipe: Bool { code == EPIPE || code == ECONNRESET }
+
+    /// The stream and the cause.
+    var message: String {
+        guard !isClosedPipe else { return "nobody reads the output any more" }
+        let stream = descriptor == 2 ? "standard error" : "standard output"
+        return "can't write to \(stream): \(String(cString: strerror(code)))"
+    }
+
+    /// How the client ends for it.
+    ///
+    /// - Parameters:
+    ///   - errorCode: The command's exit code for its own errors.
+    ///   - advice: What the message goes on with.
+    /// - Returns: The message and the exit code.
+    func ending(errorCode: Int32, advice: String? = nil) -> ClientFailure {
+        ClientFailure(
+            message + (advice.map { "; \($0)" } ?? ""),
+            code: isClosedPipe ? WriteFailure.closedPipeExitCode : errorCode)
+    }
+}
