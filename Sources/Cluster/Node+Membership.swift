@@ -17,6 +17,9 @@ extension Node {
         perform(at: now, emit: emit)
     }
 
+    /// Sets the addresses that a restarted member contacts while other members are missing.
+    package mutating func useSeeds(_ addresses: [PeerAddress]) { membership.useSeeds(addresses) }
+
     /// Who is at the other end of a stream, by the ID that the proven key makes.
     package func standing(ofKey key: NodeID) -> StreamStanding { membership.standing(ofKey: key) }
 

@@ -76,13 +76,14 @@ enum Daemon {
         let origin = origin(image, join)
         let entry = try entry(join, origin)
         if origin != .resume { try directory.checkRoom() }
-        let own = try await ownIP(settings, image, directory, entry, logger)
+        let seeds = entry?.seeds ?? seedsOfMember(join, logger)
+        let own = try await ownIP(settings, image, directory, seeds, logger)
         try await transport.open(settings.bind, hooks: driver.hooks)
         let configuration = configuration(settings, transport.address, own, runner)
         var boot = try boot(image, directory, runner)
         boot.hasLostLock = damage.concernsLock
         boot.isKeyNew = isKeyNew
-        let node = try makeNode(boot, configuration, origin, settings)
+        let node = try makeNode(boot, configuration, origin, seeds, settings)
         try checkCluster(node, join)
         let serving = Serving(
             settings: settings, socket: directory.socket, driver: driver,
@@ -148,7 +149,9 @@ enum Daemon {
     }
 
     private static func makeLogger(_ settings: DaemonSettings) -> Logger {
-        var logger = Logger(label: "magpie") { StreamLogHandler.standardError(label: $0) }
+        var logger = Logger(label: "magpie") {
+            EscapingLogHandler(StreamLogHandler.standardError(label: $0))
+        }
         logger.logLevel = settings.logLevel
         return logger
     }
@@ -196,6 +199,18 @@ enum Daemon {
         return entry
     }
 
+    /// The seeds of a node that is a member already; it starts without them if they are unusable.
+    private static func seedsOfMember(_ join: Join?, _ logger: Logger) -> [PeerAddress] {
+        guard let join else { return [] }
+        do {
+            return try DaemonSettings.seeds(join.seeds)
+        } catch {
+            let cause = (error as? StartFailure)?.message ?? "\(error)"
+            logger.warning("\(cause); contacting only the members' stored addresses")
+            return []
+        }
+    }
+
     private static func joinToken(_ text: String) throws -> JoinToken {
         guard let token = JoinToken(text) else {
             throw StartFailure("join: the token is malformed; copy it whole, from mgp1- on")
@@ -220,17 +235,20 @@ enum Daemon {
     /// Which of the machine's addresses others are to use; `nil` when the operator has named it.
     private static func ownIP(
         _ settings: DaemonSettings, _ image: DurableImage, _ directory: borrowing DataDirectory,
-        _ entry: Entry?, _ logger: Logger
+        _ seeds: [PeerAddress], _ logger: Logger
     ) async throws -> [UInt8]? {
         guard (settings.advertise ?? settings.bind).isWildcard else { return nil }
         let isIPv6 = settings.bind.ip.count == 16
         // Of rows that can't be read the node itself will speak.
         if let known = try? KnownAddresses(image, of: NodeKey(seed: try directory.keys.seed())),
-            let again = try await AddressAgain.ip(known, isIPv6: isIPv6, logger: logger)
+            known.own != nil || !known.others.isEmpty,
+            let again = try await AddressAgain.ip(
+                KnownAddresses(own: known.own, others: seeds + known.others), isIPv6: isIPv6,
+                logger: logger)
         {
             return again
         }
-        return DaemonSettings.ownAddress(towards: entry?.seeds.first, isIPv6: isIPv6)
+        return DaemonSettings.ownAddress(towards: seeds.first, isIPv6: isIPv6)
     }
 
     private static func configuration(
@@ -259,11 +277,13 @@ enum Daemon {
 
     private static func makeNode(
         _ boot: NodeBoot, _ configuration: NodeConfiguration, _ origin: NodeOrigin,
-        _ settings: DaemonSettings
+        _ seeds: [PeerAddress], _ settings: DaemonSettings
     ) throws -> Node {
         do {
-            return try Node(
+            var node = try Node(
                 boot: boot, configuration: configuration, origin: origin, at: NodeDriver.now)
+            if origin == .resume { node.useSeeds(seeds) }
+            return node
         } catch {
             throw StartFailure("--data-dir \(settings.dataDirectory): \(error.message)")
         }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ControlAPI
 import Dispatch
 import Glibc
 import Model
@@ -41,11 +42,15 @@ struct DaemonCommand: AsyncParsableCommand {
             } else {
                 try command.run()
             }
+            try StandardOutput.flush()
         } catch let failure as StartFailure {
-            StandardError.line("daemon: \(failure.message)")
+            StandardError.line("daemon: \(TerminalText.escaped(failure.message))")
             Glibc.exit(1)
         } catch {
-            exit(withError: error)
+            let code = exitCode(for: error)
+            guard !code.isSuccess, !(error is ExitCode) else { exit(withError: error) }
+            StandardError.line(fullMessage(for: error))
+            Glibc.exit(code.rawValue)
         }
     }
 }
@@ -74,7 +79,8 @@ struct JoinCommand: AsyncParsableCommand {
         commandName: "join", abstract: "Join the cluster of a token, by way of its members.",
         discussion: """
             Seeds are asked one after the other until one answers; any member will do. A node whose \
-            directory belongs to the cluster already just goes on, and needs no token.
+            directory belongs to the cluster already needs no token; it contacts the seeds while \
+            members are missing, so a cluster whose addresses have all changed heals.
 
             The token, from 'daemon token' on a member, is asked for at the terminal unless it is \
             given by --token-file, MAGPIE_TOKEN or --token.
@@ -188,6 +194,14 @@ enum Patience {
 /// Writes lines to standard output at once: scripts wait for them.
 enum StandardOutput {
     static func line(_ text: String) { Stream.write(text + "\n", to: 1) }
+
+    /// Writes what `print` has buffered.
+    ///
+    /// - Throws: `StartFailure` for a write error other than a closed pipe.
+    static func flush() throws {
+        guard fflush(nil) != 0, errno != EPIPE else { return }
+        throw StartFailure("can't write to standard output: \(String(cString: strerror(errno)))")
+    }
 }
 
 /// Writes lines to standard error.
@@ -197,7 +211,7 @@ enum StandardError {
 
 private enum Stream {
     static func write(_ text: String, to descriptor: Int32) {
-        let bytes = Array(text.utf8)
+        let bytes = Array(TerminalText.escapedLines(text).utf8)
         _ = Glibc.write(descriptor, bytes, bytes.count)
     }
 }

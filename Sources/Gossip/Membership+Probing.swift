@@ -190,6 +190,7 @@ extension Membership {
     mutating func reconnect(emit: (GossipEffect) -> Void) {
         schedule.reconnect =
             now + configuration.reconnectInterval * (0.75 + random.fraction() / 2)
+        contactSeeds(emit: emit)
         var dead = table.dead.filter { !probes.isProbing($0) }
         if configuration.mutation == .stopsReconnecting {
             dead = dead.filter { now - (table[$0]?.stateSince ?? now) < .seconds(86_400) }

@@ -173,8 +173,12 @@ extension Membership {
         _ envelope: Envelope, _ packet: PeerLife.Held, emit: (GossipEffect) -> Void
     ) {
         guard strangers.admits(at: now) else { return emit(.dropped(reason: "busy")) }
+        // A member that contacts a seed does not know who listens there.
         guard let key = GossipMessage.strangerKey(in: envelope.payload),
-            Envelope.isGenuine(packet.bytes, by: key, to: id, via: packet.channel, scheme: scheme),
+            [id, NodeID.none].contains(where: {
+                Envelope.isGenuine(
+                    packet.bytes, by: key, to: $0, via: packet.channel, scheme: scheme)
+            }),
             case .introduction(_, let credentials)? = try? GossipMessage(
                 decoding: envelope.payload)
         else { return emit(.dropped(reason: "bad signature")) }

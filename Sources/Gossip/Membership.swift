@@ -109,6 +109,7 @@ package struct Membership: Sendable {
     /// takes place.
     var exchangesSpared = GossipConfiguration.exchangesSparedMax
 
+    var seeds = SeedContacts()
     var joining: Joining?
     var leaving: Instant?
 
