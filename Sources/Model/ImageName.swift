@@ -1,6 +1,7 @@
-/// What people call an image: `NAME` or `NAME:TAG`, by docker's grammar.
+/// What people call an image: `NAME`, `NAME:TAG` or `NAME@DIGEST`, by docker's grammar.
 ///
 /// A name without a tag has the tag `latest`; nothing else is added, and case matters.
+/// `NAME@sha256:HEX` is stored and sent as the tag `_sha256-HEX`, which every version can read.
 ///
 /// Source: distribution/reference, `reference.go` (the grammar in its comment).
 package struct ImageName: Hashable, Comparable, Sendable, LosslessStringConvertible {
@@ -16,17 +17,38 @@ package struct ImageName: Hashable, Comparable, Sendable, LosslessStringConverti
     /// The longest whole name, in bytes.
     package static let sizeBytesMax = repositoryLengthMax + 1 + tagLengthMax
 
-    /// The whole name, with its tag.
-    package var description: String { "\(repository):\(tag)" }
+    /// Starts the tag that stands for a digest.
+    private static let digestTagPrefix = "_sha256-"
+
+    /// The whole name, with its tag or its digest.
+    package var description: String { digest.map { "\(repository)@\($0)" } ?? storedText }
+
+    /// The name as it is stored and sent to other nodes: always `NAME:TAG`.
+    package var storedText: String { "\(repository):\(tag)" }
+
+    /// The digest in `NAME@DIGEST`, as the registry knows the image; `nil` for a tag.
+    package var digest: ImageDigest? {
+        guard tag.utf8.starts(with: ImageName.digestTagPrefix.utf8) else { return nil }
+        return ImageDigest(hex: String(tag.dropFirst(ImageName.digestTagPrefix.utf8.count)))
+    }
 
     /// Reads a name; `nil` when it breaks the grammar.
+    ///
+    /// In `NAME:TAG@DIGEST` the tag is ignored, as docker ignores it.
     package init?(_ description: String) {
-        guard description.utf8.count <= ImageName.sizeBytesMax else { return nil }
-        let slash = description.lastIndex(of: "/") ?? description.startIndex
-        let colon = description[slash...].lastIndex(of: ":")
-        let tag = colon.map { String(description[description.index(after: $0)...]) } ?? "latest"
-        let repository = String(description[..<(colon ?? description.endIndex)])
+        guard description.utf8.allSatisfy({ $0 < 0x80 }) else { return nil }
+        let parts = description.split(
+            separator: "@", maxSplits: 1, omittingEmptySubsequences: false)
+        guard let text = parts.first, text.utf8.count <= ImageName.sizeBytesMax else { return nil }
+        let slash = text.lastIndex(of: "/") ?? text.startIndex
+        let colon = text[slash...].lastIndex(of: ":")
+        var tag = colon.map { String(text[text.index(after: $0)...]) } ?? "latest"
+        let repository = String(text[..<(colon ?? text.endIndex)])
         guard ImageName.isTag(tag), ImageName.isRepository(repository) else { return nil }
+        if parts.count == 2 {
+            guard let digest = ImageDigest(String(parts[1])) else { return nil }
+            tag = ImageName.digestTagPrefix + digest.hex
+        }
         self.repository = repository
         self.tag = tag
     }
@@ -112,13 +134,13 @@ package struct ImageName: Hashable, Comparable, Sendable, LosslessStringConverti
 }
 
 extension ImageName: WireCodable {
-    /// Writes the text.
-    package func encode(into writer: inout ByteWriter) { writer.string(description) }
+    /// Writes the stored text.
+    package func encode(into writer: inout ByteWriter) { writer.string(storedText) }
 
     /// Reads the text; throws unless it is a whole name.
     package init(from reader: inout ByteReader) throws(CodecError) {
         let text = try reader.string(max: ImageName.sizeBytesMax)
-        guard let name = ImageName(text), name.description == text else { throw .malformed }
+        guard let name = ImageName(text), name.storedText == text else { throw .malformed }
         self = name
     }
 }
