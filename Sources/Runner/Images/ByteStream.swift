@@ -131,16 +131,23 @@ final class ByteStream {
         guard countBytes <= sizeBytesMax else {
             throw ImageError(.tooLarge, "\(subject) is larger than \(sizeBytesMax) bytes")
         }
-        guard var ended = program else { return hash.digest() }
-        program = nil
-        close(ended.errors)
-        ended.errors = -1
-        guard let code = ImageTools.wait(for: ended.id, until: deadline) else { throw tooSlow }
-        guard code == 0 else { throw failure(code, String(decoding: ended.text, as: UTF8.self)) }
         return hash.digest()
     }
 
     // MARK: Private
+
+    /// Waits for the program, whose output has ended, and throws if it failed.
+    private func reap() throws(ImageError) {
+        guard let id = program?.id else { return }
+        let code = ImageTools.wait(for: id, until: deadline)
+        var polled = pollfd(fd: program?.errors ?? -1, events: Int16(POLLIN), revents: 0)
+        if poll(&polled, 1, 0) > 0 { readErrors() }
+        guard let ended = program else { return }
+        program = nil
+        if ended.errors >= 0 { close(ended.errors) }
+        guard let code else { throw tooSlow }
+        guard code == 0 else { throw failure(code, String(decoding: ended.text, as: UTF8.self)) }
+    }
 
     private var tooSlow: ImageError {
         ImageError(.timedOut, "reading \(subject) took too long, and was given up")
@@ -164,6 +171,8 @@ final class ByteStream {
             && errno == EINTR
         guard count >= 0 else { throw .system("read", subject) }
         end = count
+        // A decompressor that gives up must not look like an archive that ends there.
+        if count == 0 { try reap() }
         countBytes += UInt64(count)
         let fresh = UnsafeRawBufferPointer(rebasing: buffer[..<count])
         hash.update(fresh)

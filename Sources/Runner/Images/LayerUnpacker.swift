@@ -142,9 +142,17 @@ struct LayerUnpacker: ~Copyable {
         let descriptor = Tree.withPath(name) { openat(parent, $0, flags, 0o600) }
         guard descriptor >= 0 else { throw failure("make", entry) }
         defer { close(descriptor) }
-        try tar.content { (bytes) throws(ImageError) in
-            try Files.writeAll(bytes, to: descriptor, "the image's \(entry.shown)")
+        let subject = "the image's \(entry.shown)"
+        if tar.isSparse, ftruncate(descriptor, off_t(entry.sizeBytes)) != 0 {
+            throw .system("write", subject)
         }
+        try tar.content(
+            seek: { (offset) throws(ImageError) in
+                guard lseek(descriptor, off_t(offset), SEEK_SET) >= 0 else {
+                    throw .system("write", subject)
+                }
+            },
+            { (bytes) throws(ImageError) in try Files.writeAll(bytes, to: descriptor, subject) })
         try settle(entry, descriptor: descriptor)
     }
 

@@ -60,24 +60,31 @@ enum TarPath {
 
     /// The path without what means nothing; a leading slash means the archive's own root.
     ///
-    /// - Throws: `.unsafePath` for `..`, which leads out, and for what no file system takes.
+    /// - Throws: `.unsafePath` for a `..` that leads out or to the root, and for what no file system takes.
     static func normalised(_ path: [UInt8]) throws(ImageError) -> [UInt8] {
         let shown = String(decoding: path.prefix(200), as: UTF8.self)
         guard path.count <= sizeBytesMax, !path.contains(0) else {
             throw ImageError(.unsafePath, "the archive has a path that is too long: \(shown)…")
         }
         var parts: [ArraySlice<UInt8>] = []
+        var hasClimbed = false
         for part in path.split(separator: UInt8(ascii: "/")) {
             if part == [0x2E] { continue }
-            guard part != [0x2E, 0x2E] else {
-                throw ImageError(
-                    .unsafePath, "the archive has a path that leads out of it: \(shown)")
+            if part == [0x2E, 0x2E] {
+                guard parts.popLast() != nil else { throw leadsOut(shown) }
+                hasClimbed = true
+                continue
             }
             guard part.count <= nameSizeBytesMax else {
                 throw ImageError(.unsafePath, "the archive has a name that is too long: \(shown)…")
             }
             parts.append(part)
         }
+        guard !hasClimbed || !parts.isEmpty else { throw leadsOut(shown) }
         return Array(parts.joined(separator: [UInt8(ascii: "/")]))
+    }
+
+    private static func leadsOut(_ shown: String) -> ImageError {
+        ImageError(.unsafePath, "the archive has a path that leads out of it: \(shown)")
     }
 }

@@ -1,4 +1,6 @@
-/// Reads the members of a tar archive: ustar, pax, and GNU's long names.
+/// Reads the members of a tar archive: ustar, pax, and GNU's long names and sparse files.
+///
+/// It accepts what Go's `archive/tar` accepts, since docker and podman unpack layers with that.
 ///
 /// Source: POSIX.1-2017, "pax", "ustar Interchange Format"; GNU tar's manual, "Basic Tar Format".
 struct TarReader {
@@ -10,6 +12,8 @@ struct TarReader {
     private let needsEnd: Bool
     private var left: UInt64 = 0
     private var padding: UInt64 = 0
+    /// Where the stored bytes of the current member belong, if it is a sparse file.
+    private var sparseMap: TarSparseMap?
     private var hasBegun = false
     private var hasEnded = false
 
@@ -27,8 +31,7 @@ struct TarReader {
         var overrides = TarRecords()
         var recordsSizeBytes: UInt64 = 0
         while true {
-            try skipContent()
-            guard let header = try header() else {
+            guard try skipContent(), let header = try header() else {
                 hasEnded = true
                 return nil
             }
@@ -45,23 +48,33 @@ struct TarReader {
                 left = 0
                 try overrides.take(content, type: header.type, stream.subject)
             default:
-                let entry = try header.entry(overrides, sizeBytes: size, stream.subject)
+                var entry = try header.entry(overrides, sizeBytes: size, stream.subject)
                 begin(entry.sizeBytes)
+                guard entry.kind == .regular else { return entry }
+                sparseMap = try TarSparseMap.read(header, overrides, from: stream, stored: &left)
+                if let sparseMap { entry.sizeBytes = sparseMap.sizeBytes }
                 return entry
             }
         }
     }
 
     /// Hands over the content of the member that was returned last, piece by piece.
+    ///
+    /// `seek` is told where the next piece of a sparse file belongs; what is left out is zeros.
     mutating func content(
+        seek: (UInt64) throws(ImageError) -> Void = { _ in },
         _ body: (UnsafeRawBufferPointer) throws(ImageError) -> Void
     ) throws(ImageError) {
-        while left > 0 {
-            let count = try stream.next(atMost: left, body)
-            guard count > 0 else { throw truncated }
-            left -= UInt64(count)
+        guard let sparseMap else { return try read(left, body) }
+        self.sparseMap = nil
+        for extent in sparseMap.extents {
+            try seek(extent.offset)
+            try read(extent.sizeBytes, body)
         }
     }
+
+    /// Whether the member that was returned last is a sparse file whose content is still unread.
+    var isSparse: Bool { sparseMap != nil }
 
     // MARK: Private
 
@@ -69,25 +82,42 @@ struct TarReader {
         ImageError(.truncated, "\(stream.subject) ends too early")
     }
 
+    private mutating func read(
+        _ sizeBytes: UInt64, _ body: (UnsafeRawBufferPointer) throws(ImageError) -> Void
+    ) throws(ImageError) {
+        let rest = left - sizeBytes
+        while left > rest {
+            let count = try stream.next(atMost: left - rest, body)
+            guard count > 0 else { throw truncated }
+            left -= UInt64(count)
+        }
+    }
+
     private mutating func begin(_ size: UInt64) {
         left = size
         padding = (512 - size % 512) % 512
+        sparseMap = nil
     }
 
-    private mutating func skipContent() throws(ImageError) {
-        let wanted = left + padding
-        guard try stream.skip(wanted) == wanted else { throw truncated }
+    /// Skips to the next header; `false` when the archive ends in place of the padding.
+    private mutating func skipContent() throws(ImageError) -> Bool {
+        guard try stream.skip(left) == left else { throw truncated }
         left = 0
-        padding = 0
+        let skipped = try stream.skip(padding)
+        defer { padding = 0 }
+        if skipped == padding { return true }
+        // Some writers stop right after the last byte; a cut hardly ever falls exactly there.
+        guard !needsEnd || skipped == 0 else { throw truncated }
+        return false
     }
 
     /// The next header; `nil` at the archive's end.
     private mutating func header() throws(ImageError) -> TarHeader? {
         let block = try stream.bytes(512)
+        if !needsEnd, block.allSatisfy({ $0 == 0 }) { return nil }
         if block.isEmpty, !hasBegun {
             throw ImageError(.empty, "\(stream.subject) is empty")
         }
-        if block.isEmpty, !needsEnd { return nil }
         if block.count < 512 {
             throw hasBegun ? truncated : notATar
         }
@@ -114,12 +144,18 @@ struct TarRecords {
     private var texts: [String: [UInt8]] = [:]
     private(set) var attributes: [TarAttribute] = []
 
-    var path: [UInt8]? { texts["path"] }
+    /// The offsets and lengths of GNU's sparse format 0.0, which repeats its keys.
+    private(set) var sparseNumbers: [[UInt8]] = []
+
+    var path: [UInt8]? { texts["GNU.sparse.name"] ?? texts["path"] }
     var link: [UInt8]? { texts["linkpath"] }
     var sizeBytes: UInt64? { number("size").flatMap(UInt64.init(exactly:)) }
     var user: Int64? { number("uid") }
     var group: Int64? { number("gid") }
     var seconds: Int64? { number("mtime") }
+
+    /// The value of a record as it stands.
+    subscript(key: String) -> [UInt8]? { texts[key] }
 
     private static let attributePrefix = "SCHILY.xattr."
 
@@ -149,15 +185,14 @@ struct TarRecords {
             }
             let key = String(decoding: record[..<equals], as: UTF8.self)
             let value = Array(record[(equals + 1)..<(record.endIndex - 1)])
-            guard !key.hasPrefix("GNU.sparse.") else {
-                throw ImageError(
-                    .notAnImage, "\(subject) has sparse files, which are not supported")
-            }
             if key.hasPrefix(TarRecords.attributePrefix) {
                 let name = String(key.dropFirst(TarRecords.attributePrefix.count))
                 attributes.append(TarAttribute(name: name, value: value))
+            } else if key == "GNU.sparse.offset" || key == "GNU.sparse.numbytes" {
+                sparseNumbers.append(value)
             } else {
-                texts[key] = value
+                // An empty value leaves the header's own field in force.
+                texts[key] = value.isEmpty ? nil : value
             }
             rest = rest[(rest.startIndex + length)...]
         }
@@ -172,7 +207,7 @@ struct TarRecords {
 
 /// The 512 bytes before a member's content.
 struct TarHeader {
-    private let block: [UInt8]
+    let block: [UInt8]
     let type: Character
     let sizeBytes: UInt64
 
@@ -180,8 +215,15 @@ struct TarHeader {
     init?(_ block: [UInt8]) {
         self.block = block
         var sum: Int64 = 0
-        for index in 0..<512 { sum += (148..<156).contains(index) ? 32 : Int64(block[index]) }
-        guard TarHeader.number(block[148..<156]) == sum,
+        // Old writers summed signed bytes.
+        var signedSum: Int64 = 0
+        for index in 0..<512 {
+            let byte = (148..<156).contains(index) ? 32 : block[index]
+            sum += Int64(byte)
+            signedSum += Int64(Int8(bitPattern: byte))
+        }
+        guard let written = TarHeader.number(block[148..<156]),
+            written == sum || written == signedSum,
             let size = TarHeader.number(block[124..<136]).flatMap(UInt64.init(exactly:)),
             size <= UInt64(Int64.max) / 2
         else { return nil }
@@ -226,6 +268,7 @@ struct TarHeader {
         switch type {
         case "0": return isDirectory ? .directory : .regular
         case "7": return .regular
+        case "S" where block[257..<265].elementsEqual("ustar  \0".utf8): return .regular
         case "1": return .hardLink
         case "2": return .symbolicLink
         case "3": return .characterDevice
@@ -241,7 +284,9 @@ struct TarHeader {
     private var name: [UInt8] {
         let name = text(0..<100)
         let isPosix = Array(block[257..<263]) == Array("ustar\0".utf8)
-        let prefix = isPosix ? text(345..<500) : []
+        // The star format keeps two times behind a shorter prefix.
+        let isStar = block[508..<512].elementsEqual("tar\0".utf8)
+        let prefix = isPosix ? text(345..<(isStar ? 476 : 500)) : []
         return prefix.isEmpty ? name : prefix + [UInt8(ascii: "/")] + name
     }
 
@@ -250,7 +295,7 @@ struct TarHeader {
     private func number(_ range: Range<Int>) -> Int64 { TarHeader.number(block[range]) ?? 0 }
 
     /// Octal digits, or GNU's binary numbers whose first bit is set.
-    private static func number(_ field: ArraySlice<UInt8>) -> Int64? {
+    static func number(_ field: ArraySlice<UInt8>) -> Int64? {
         guard let first = field.first else { return nil }
         if first & 0x80 != 0 {
             var value: Int64 = first & 0x40 == 0 ? Int64(first & 0x3F) : Int64(first) - 256
@@ -262,7 +307,7 @@ struct TarHeader {
             }
             return value
         }
-        let digits = field.drop { $0 == 0x20 }.prefix { $0 != 0x20 && $0 != 0 }
+        let digits = field.drop { $0 == 0x20 || $0 == 0 }.prefix { $0 != 0x20 && $0 != 0 }
         guard !digits.isEmpty else { return 0 }
         return Int64(String(decoding: digits, as: UTF8.self), radix: 8)
     }
