@@ -1,3 +1,5 @@
+import Dispatch
+import Synchronization
 import Testing
 
 @testable import Runner
@@ -19,5 +21,23 @@ import Testing
             if held != nil { countKept += 1 }
         }
         #expect(countKept == 0)
+    }
+
+    @Test func `no more than its width runs at a time, and all of it runs`() {
+        let queue = BlockingQueue(width: 3)
+        let (began, gate) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+        let counts = Mutex((running: 0, most: 0, done: 0))
+        for _ in 0..<20 {
+            queue.add {
+                counts.withLock { $0 = ($0.running + 1, max($0.most, $0.running + 1), $0.done) }
+                began.signal()
+                gate.wait()
+                counts.withLock { $0 = ($0.running - 1, $0.most, $0.done + 1) }
+            }
+        }
+        for _ in 0..<3 { began.wait() }
+        for _ in 0..<20 { gate.signal() }
+        queue.waitUntilEmpty()
+        #expect(counts.withLock { [$0.most, $0.done] } == [3, 20])
     }
 }

@@ -2,27 +2,55 @@ import Foundation
 
 /// Threads for what blocks, so many at a time.
 ///
-/// They are made when something is there for them: a daemon that starts has other things to do.
+/// They are its own, and are made when there is work for them. Dispatch's shared threads, which
+/// Swift's tasks use too, are as few as the cores: long work on them would hold up everything else.
 final class BlockingQueue: @unchecked Sendable {
     private let width: Int
-    private let lock = NSLock()
-    /// Guarded by `lock`.
-    private var made: OperationQueue?
+    /// Guards the rest; signaled when work is added and when work ends.
+    private let condition = NSCondition()
+    private var waiting: [@Sendable () -> Void] = []
+    private var threadCount = 0
+    private var runningCount = 0
+
+    /// How long a thread waits for more work before it ends, in seconds.
+    private static let idleSecondsMax = 1.0
 
     init(width: Int) { self.width = width }
 
-    private var queue: OperationQueue {
-        lock.withLock {
-            if let made { return made }
-            let queue = OperationQueue()
-            queue.maxConcurrentOperationCount = width
-            made = queue
-            return queue
+    /// Runs something as soon as a thread is free.
+    func add(_ body: @escaping @Sendable () -> Void) {
+        condition.lock()
+        defer { condition.unlock() }
+        waiting.append(body)
+        condition.broadcast()
+        guard threadCount < min(width, runningCount + waiting.count) else { return }
+        threadCount += 1
+        Thread.detachNewThread { [self] in work() }
+    }
+
+    private func work() {
+        while let body = take() {
+            body()
+            condition.lock()
+            runningCount -= 1
+            condition.broadcast()
+            condition.unlock()
         }
     }
 
-    /// Runs something as soon as a thread is free.
-    func add(_ body: @escaping @Sendable () -> Void) { queue.addOperation(body) }
+    /// The next piece of work; `nil` when the thread is to end.
+    private func take() -> (@Sendable () -> Void)? {
+        condition.lock()
+        defer { condition.unlock() }
+        let end = Date(timeIntervalSinceNow: BlockingQueue.idleSecondsMax)
+        while waiting.isEmpty, condition.wait(until: end) {}
+        guard !waiting.isEmpty else {
+            threadCount -= 1
+            return nil
+        }
+        runningCount += 1
+        return waiting.removeFirst()
+    }
 
     /// Runs something as soon as a thread is free, and gives its result.
     ///
@@ -36,7 +64,11 @@ final class BlockingQueue: @unchecked Sendable {
     }
 
     /// Waits until everything that was added has run.
-    func waitUntilEmpty() { lock.withLock { made }?.waitUntilAllOperationsAreFinished() }
+    func waitUntilEmpty() {
+        condition.lock()
+        defer { condition.unlock() }
+        while runningCount + waiting.count > 0 { condition.wait() }
+    }
 }
 
 /// Something to run once; afterwards nothing of it is left.
