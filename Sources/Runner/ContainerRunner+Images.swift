@@ -5,11 +5,18 @@ import Model
 /// Containers out of images.
 extension ContainerRunner {
     /// Why a container can't be made from an image.
-    enum ImageTrouble: Error {
+    enum ImageTrouble: Error, CustomStringConvertible {
         /// Never: image and task do not go together.
         case failed(ContainerFailure)
         /// Not here and now; another node may, or this one once it has the image again.
         case unavailable(String)
+
+        var description: String {
+            switch self {
+            case .failed(let failure): failure.message
+            case .unavailable(let reason): reason
+            }
+        }
     }
 
     /// What a task is once its image has spoken: a plain spec on a plain directory.
@@ -40,11 +47,10 @@ extension ContainerRunner {
             }
         } catch {
             let message = "the image \(name): \(error)"
-            switch error.code {
-            case .notAnImage, .unsafePath, .tooLarge, .otherPlatform, .empty, .missingProgram:
+            guard images.isAtFault(for: error, unpacking: digest) else {
                 throw .failed(ContainerFailure(code: 125, message: message))
-            default: throw .unavailable(message)
             }
+            throw .unavailable(message)
         }
         if let foreigner = images.foreigner(in: digest) {
             guard spec.options.isBestEffort else {

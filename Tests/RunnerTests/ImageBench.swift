@@ -77,14 +77,14 @@ final class ImageBench: Sendable {
     func layout(
         _ folder: String, layers: [[UInt8]], configuration: String = "{}",
         architecture: String = Platform.architecture, contents: [ImageDigest]? = nil,
-        compression: Compression = .none
+        compression: Compression = .none, declared: Compression? = nil
     ) throws -> String {
         var described: [String] = []
         for layer in layers {
             let packed = try pack(layer, compression)
             let digest = try blob(folder, packed)
             described.append(
-                #"{"mediaType":"\#(compression.layerType)","#
+                #"{"mediaType":"\#((declared ?? compression).layerType)","#
                     + #""digest":"\#(digest)","size":\#(packed.count)}"#)
         }
         let contents = (contents ?? layers.map { ImageDigest(of: $0) }).map { #""\#($0)""# }
@@ -133,6 +133,20 @@ final class ImageBench: Sendable {
             + #""manifests":[\#(entries.joined(separator: ","))]}"#
         _ = try file("\(folder)/index.json", Array(text.utf8))
         _ = try file("\(folder)/oci-layout", Array(#"{"imageLayoutVersion":"1.0.0"}"#.utf8))
+    }
+
+    /// Writes one layout of several one-layer images; `fields` is added to each one's index entry.
+    func layout(_ folder: String, images: [(word: String, fields: String)]) throws -> String {
+        var manifests: [([UInt8], String)] = []
+        for (word, fields) in images {
+            _ = try layout(folder, layers: [TarBuilder.archive { $0.file("word", word) }])
+            let index = try ImageIndex(
+                Files.read("\(path)/\(folder)/index.json") ?? [], limits: ImageLimits())
+            let blob = "\(path)/\(folder)/blobs/sha256/\(index.entries[0].blob.digest.hex)"
+            manifests.append((Files.read(blob) ?? [], "," + fields))
+        }
+        try index(folder, manifests)
+        return "\(path)/\(folder)"
     }
 
     private func pack(_ bytes: [UInt8], _ compression: Compression) throws -> [UInt8] {

@@ -48,7 +48,8 @@ import Testing
     @Test func `a reference may name a digest, and then goes by it`() {
         let digest = ImageDigest(of: [])
         let text = "host.example:1/a:b@\(digest)"
-        #expect(RegistryReference(text)?.name == ImageName("host.example:1/a:b"))
+        #expect(RegistryReference(text)?.name == ImageName("host.example:1/a@\(digest)"))
+        #expect(RegistryReference(text)?.name.digest == digest)
         #expect(RegistryReference(text)?.description == "host.example:1/a@\(digest)")
         #expect(RegistryReference("a:b")?.description == "a:b")
         for bad in ["a@", "a@sha256:12", "a@\(digest)@\(digest)", "@\(digest)", "-a", "a\n"] {

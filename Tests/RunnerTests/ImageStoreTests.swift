@@ -308,7 +308,7 @@ import Testing
             #expect(error?.code == .missingProgram)
             #expect(error?.description.hasSuffix(advice) == true)
         }
-        let reference = try #require(RegistryReference("a"))
+        let reference = try #require(RegistryReference("127.0.0.1:1/a"))
         let error = await #expect(throws: ImageError.self) {
             _ = try await bench.store.pull(reference)
         }
@@ -334,7 +334,7 @@ import Testing
                     _ = try await bench.store.import("\(bench.path)/\(input)", as: imageName("a"))
                 } == .timedOut)
         }
-        let reference = try #require(RegistryReference("a"))
+        let reference = try #require(RegistryReference("127.0.0.1:1/a"))
         #expect(await imageFailure { _ = try await bench.store.pull(reference) } == .timedOut)
         #expect(bench.contents().isEmpty)
     }

@@ -78,7 +78,8 @@ struct ImageCatalog {
 
     /// The blobs of an image that are not here, or not whole.
     func missing(of image: ImageDigest) throws(ImageError) -> [BlobDescriptor] {
-        guard let record = images[image] else {
+        // A manifest that was found damaged has been removed, and must come again first.
+        guard let record = images[image], blobs.sizeBytes(of: image) != nil else {
             throw ImageError(.notFound, "the image \(image) is not on this node")
         }
         return record.manifest.blobs.filter { !blobs.has($0) }
@@ -120,7 +121,7 @@ struct ImageCatalog {
 
     private mutating func write(_ changed: [ImageName: ImageDigest]) throws(ImageError) {
         let entries = changed.sorted { $0.key < $1.key }.map {
-            ["name": "\($0.key)", "digest": "\($0.value)"]
+            ["name": $0.key.storedText, "digest": "\($0.value)"]
         }
         let object: [String: Any] = ["version": 1, "names": entries]
         let options: JSONSerialization.WritingOptions = [.sortedKeys, .prettyPrinted]

@@ -55,6 +55,8 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
     package let code: Code
     /// The whole sentence, for people.
     package let description: String
+    /// Whether this machine is at fault (its disk, memory or descriptors), whatever the image.
+    private(set) var isNodeFault = false
 
     /// Makes an error.
     package init(_ code: Code, _ description: String) {
@@ -72,7 +74,10 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
         case ENOENT: kind = .notFound
         default: kind = .failed
         }
-        return ImageError(kind, "can't \(operation) \(path): \(String(cString: strerror(code)))")
+        var error = ImageError(
+            kind, "can't \(operation) \(path): \(String(cString: strerror(code)))")
+        error.isNodeFault = [EIO, EROFS, EMFILE, ENFILE, ENOMEM].contains(code)
+        return error
     }
 
     /// An error of the runner's helpers, which know sentences only.
@@ -81,5 +86,6 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
             error.description.hasSuffix(String(cString: strerror($0)))
         }
         self.init(isFull ? .noSpace : .failed, error.description)
+        isNodeFault = !isFull
     }
 }

@@ -23,6 +23,10 @@ package struct ImageLimits: Hashable, Sendable {
     package var writersMax = 64
     /// How long one import, pull or unpacking may take.
     package var operationTimeMax: Duration = .seconds(3_600)
+    /// How long a pull may go on without a byte from the registry.
+    package var stallTimeMax: Duration = .seconds(120)
+    /// How long a pull pauses before each retry after a transient error.
+    package var retryPauses: [Duration] = [.milliseconds(500), .seconds(1), .seconds(2)]
 
     /// Makes the defaults.
     package init() {}

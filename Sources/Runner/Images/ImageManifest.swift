@@ -92,76 +92,6 @@ package struct ImageManifest: Hashable, Sendable {
     }
 }
 
-/// A choice of images: for platforms, or the contents of a layout.
-struct ImageIndex {
-    struct Entry: Hashable {
-        var blob: BlobDescriptor
-        var isIndex: Bool
-        /// `os/architecture`; empty when nothing is said.
-        var platform: String
-        /// The tag in a layout; empty for none.
-        var tag: String
-    }
-
-    static let entriesMax = 1_024
-    var entries: [Entry] = []
-
-    init(_ bytes: [UInt8], limits: ImageLimits) throws(ImageError) {
-        guard bytes.count <= limits.manifestSizeBytesMax else {
-            throw ImageError(.tooLarge, "the image index is too large")
-        }
-        let object = try JSONText.object(bytes, "the image index")
-        for entry in try object.objects("manifests", countMax: ImageIndex.entriesMax) {
-            guard let digest = ImageDigest(try entry.text("digest")) else { continue }
-            let size = try entry.count("size")
-            let type = try entry.text("mediaType")
-            let platform = try entry.object("platform")
-            let notes = try entry.textMap("annotations", countMax: ImageConfiguration.labelsMax)
-            entries.append(
-                Entry(
-                    blob: BlobDescriptor(digest: digest, sizeBytes: size),
-                    isIndex: type.hasSuffix("image.index.v1+json")
-                        || type.hasSuffix("manifest.list.v2+json"),
-                    platform: try platform.map { (platform) throws(ImageError) in
-                        "\(try platform.text("os"))/\(try platform.text("architecture"))"
-                    } ?? "",
-                    tag: notes["org.opencontainers.image.ref.name"] ?? ""))
-        }
-    }
-
-    /// The entry for this machine, among several the one with the wanted tag.
-    func choose(tag: String) throws(ImageError) -> Entry {
-        guard !entries.isEmpty else { throw ImageError(.empty, "the image index is empty") }
-        let fitting = entries.filter { $0.platform.isEmpty || $0.platform == Platform.current }
-        guard !fitting.isEmpty else {
-            throw ImageError(
-                .otherPlatform,
-                "the image is for \(Set(entries.map(\.platform)).sorted().joined(separator: ", ")), "
-                    + "and not for \(Platform.current)")
-        }
-        if fitting.count == 1 { return fitting[0] }
-        let tagged = fitting.filter { $0.tag == tag || $0.tag.hasSuffix(":\(tag)") }
-        if let only = tagged.first, tagged.count == 1 { return only }
-        let named = fitting.filter { $0.platform == Platform.current }
-        if let only = named.first, named.count == 1 { return only }
-        throw ImageError(
-            .notAnImage,
-            "there are several images in it (\(fitting.map(\.tag).sorted().joined(separator: ", "))): "
-                + "import it under the tag of one of them")
-    }
-}
-
-/// The kind of machine that this is, as images name it.
-enum Platform {
-    #if arch(arm64)
-        static let architecture = "arm64"
-    #else
-        static let architecture = "amd64"
-    #endif
-
-    static let current = "linux/\(architecture)"
-}
-
 /// How a tar archive is compressed.
 package enum Compression: Hashable, Sendable, CaseIterable {
     /// Not at all.
@@ -175,7 +105,7 @@ package enum Compression: Hashable, Sendable, CaseIterable {
 
     /// Tells by a layer's media type; `nil` for one that is no layer in this store.
     init?(layerType: String) {
-        switch layerType {
+        switch layerType.replacing(".nondistributable", with: "") {
         case "application/vnd.oci.image.layer.v1.tar",
             "application/vnd.docker.image.rootfs.diff.tar":
             self = .none
@@ -194,6 +124,11 @@ package enum Compression: Hashable, Sendable, CaseIterable {
         } else if magic.starts(with: [0xFD, 0x37, 0x7A, 0x58, 0x5A, 0x00]) {
             self = .xz
         } else if magic.starts(with: [0x28, 0xB5, 0x2F, 0xFD]) {
+            self = .zstd
+        } else if let first = magic.first, first & 0xF0 == 0x50,
+            magic.dropFirst().starts(with: [0x2A, 0x4D, 0x18])
+        {
+            // A skippable frame, as pzstd writes first.
             self = .zstd
         } else {
             self = .none

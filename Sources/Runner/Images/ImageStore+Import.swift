@@ -12,7 +12,7 @@ extension ImageStore {
     ///
     /// - Parameters:
     ///   - path: A file or directory; it must not change meanwhile.
-    ///   - name: What the image will be called; with several images in a layout its tag chooses one.
+    ///   - name: What the image will be called; with several images in it, it chooses one.
     /// - Returns: The image's digest, when all of it is on disk.
     /// - Throws: `.notFound`, `.notAnImage`, `.unsafePath`, `.empty`, `.truncated`, `.corrupt`,
     ///   `.tooLarge`, `.otherPlatform`, `.missingProgram`, `.noSpace`; nothing is left behind.
@@ -65,18 +65,21 @@ extension ImageStore {
         let stream = try ByteStream(
             program: tar, options, subject: path, copyingTo: sink, failure: .failed, until: deadline
         )
-        let scan = try ArchiveScan(stream, limits: limits)
+        let scan = try ArchiveScan(stream, needsEnd: true, limits: limits)
         guard !scan.isEmpty else { throw ImageError(.empty, "\(path) is an empty directory") }
         return try makeImage(ofPlain: plain, scan.digest, as: name, in: work)
     }
 
     // MARK: An archive
 
+    /// The copy of an archive in the work directory.
+    private static let archiveCopy = "layer.copy"
+
     private func importArchive(
         _ path: String, as name: ImageName, in work: String
     ) throws(ImageError) -> ImageDigest {
         let compression = try compression(of: path)
-        let copy = "\(work)/layer.copy"
+        let copy = "\(work)/\(ImageStore.archiveCopy)"
         let sink = try Files.create(copy)
         defer { close(sink) }
         let scan: ArchiveScan
@@ -87,10 +90,11 @@ extension ImageStore {
             let digest = try stream.finish(sizeBytesMax: limits.blobSizeBytesMax)
             copied = BlobDescriptor(digest: digest, sizeBytes: stream.countBytes)
             scan = try ArchiveScan(
-                decompressed(copy, compression, subject: path), limits: limits)
+                decompressed(copy, compression, subject: path), needsEnd: false, limits: limits)
         } else {
             scan = try ArchiveScan(
-                decompressed(path, compression, subject: path, copyingTo: sink), limits: limits)
+                decompressed(path, compression, subject: path, copyingTo: sink),
+                needsEnd: compression == .none, limits: limits)
         }
         guard !scan.isEmpty else { throw ImageError(.empty, "there is nothing in \(path)") }
         switch scan.kind {
@@ -104,14 +108,14 @@ extension ImageStore {
             try unpackLayout(copy, compression == .gzip ? .gzip : .none, to: layout, subject: path)
             return try importLayout(at: layout, as: name, in: work, isOurs: true)
         case .dockerArchive:
-            let layout = "\(work)/layout"
-            try copyWithSkopeo(
-                from: "docker-archive:\(copy)", to: layout, in: work, options: [], subject: path)
-            return try importLayout(at: layout, as: name, in: work, isOurs: true)
+            let position = try ImageChoice.position(inSaved: scan.savedManifest, of: name)
+            let skopeo = try Skopeo(tools, in: work, subject: path, limits: limits)
+            try skopeo.copy(from: "docker-archive:\(ImageStore.archiveCopy):@\(position)")
+            return try importLayout(at: skopeo.layout, as: name, in: work, isOurs: true)
         }
     }
 
-    private func compression(of path: String) throws(ImageError) -> Compression {
+    func compression(of path: String) throws(ImageError) -> Compression {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw .system("read", path) }
         defer { close(descriptor) }
@@ -145,7 +149,7 @@ extension ImageStore {
     ) throws(ImageError) {
         guard mkdir(layout, 0o700) == 0 else { throw .system("make", layout) }
         let stream = try decompressed(archive, compression, subject: subject)
-        var tar = TarReader(stream, needsEnd: true)
+        var tar = TarReader(stream, needsEnd: false)
         var unpacker = try LayerUnpacker(root: layout, limits: limits)
         try unpacker.apply(&tar)
     }
@@ -242,10 +246,12 @@ struct ArchiveScan {
     private(set) var isEmpty = true
     /// The digest of the uncompressed archive.
     private(set) var digest: ImageDigest
+    /// The content of `manifest.json`, unless it is larger than a manifest may be.
+    private(set) var savedManifest: [UInt8] = []
 
-    /// Reads the stream to its end.
-    init(_ stream: ByteStream, limits: ImageLimits) throws(ImageError) {
-        var tar = TarReader(stream, needsEnd: true)
+    /// Reads the stream to its end; `needsEnd` is for input that no checksum shows to be whole.
+    init(_ stream: ByteStream, needsEnd: Bool, limits: ImageLimits) throws(ImageError) {
+        var tar = TarReader(stream, needsEnd: needsEnd)
         var top: Set<[UInt8]> = []
         var count = 0
         var hasOddEntries = false
@@ -265,6 +271,13 @@ struct ArchiveScan {
             let first = Array(entry.path.prefix { $0 != 0x2F })
             if !ArchiveScan.isOfDockerArchive(first) { hasOddEntries = true }
             if ArchiveScan.marks.contains(first) { top.insert(first) }
+            if entry.path.elementsEqual("manifest.json".utf8),
+                entry.sizeBytes <= limits.manifestSizeBytesMax
+            {
+                var bytes: [UInt8] = []
+                try tar.content { bytes += $0 }
+                savedManifest = bytes
+            }
         }
         digest = try stream.finish(sizeBytesMax: limits.unpackedSizeBytesMax)
         func has(_ name: String) -> Bool { top.contains(Array(name.utf8)) }

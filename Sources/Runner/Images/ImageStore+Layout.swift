@@ -8,7 +8,7 @@ import Model
 /// Source: OCI image specification, `image-layout.md`.
 extension ImageStore {
     /// How many indexes may stand between a layout and its manifest.
-    private static let indexDepthMax = 4
+    static let indexDepthMax = 4
 
     /// Takes an image out of a layout; each blob is hashed on its way in.
     ///
@@ -20,10 +20,11 @@ extension ImageStore {
         guard
             let index = Files.readInside(path, "index.json", limit: limits.manifestSizeBytesMax + 1)
         else { throw ImageError(.notAnImage, "\(path) has no index.json") }
-        var chosen = try ImageIndex(index, limits: limits).choose(tag: name?.tag ?? "latest")
+        let tag = name?.tag ?? "latest"
+        var chosen = try ImageIndex(index, limits: limits).choose(tag: tag, of: name)
         for _ in 0..<ImageStore.indexDepthMax where chosen.isIndex {
             let bytes = try layout.read(chosen.blob, sizeBytesMax: limits.manifestSizeBytesMax)
-            chosen = try ImageIndex(bytes, limits: limits).choose(tag: name?.tag ?? "latest")
+            chosen = try ImageIndex(bytes, limits: limits).choose(tag: tag, of: name)
         }
         guard !chosen.isIndex else {
             throw ImageError(.tooLarge, "\(path) has too many indexes above its image")
@@ -75,7 +76,7 @@ extension ImageConfiguration {
     func checkPlatform() throws(ImageError) {
         let isFitting =
             (operatingSystem.isEmpty || operatingSystem == "linux")
-            && (architecture.isEmpty || architecture == Platform.architecture)
+            && (architecture.isEmpty || Platform.runs(architecture: architecture))
         guard isFitting else {
             throw ImageError(
                 .otherPlatform,

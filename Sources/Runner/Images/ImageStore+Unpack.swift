@@ -17,6 +17,14 @@ extension ImageStore {
     ///   on disk and is removed now, `.otherPlatform`, `.tooLarge`, `.noSpace`, `.missingProgram`, and
     ///   what is wrong with the image itself. Nothing is left behind.
     package func unpack(_ image: ImageDigest) async throws(ImageError) -> String {
+        // An image that is ready must not queue behind others that are being unpacked.
+        let ready = try await perform(on: light) { [self] () throws(ImageError) in
+            try locked { (catalog) throws(ImageError) -> String? in
+                catalog.touch(image)
+                return catalog.images[image] == nil ? nil : unpackedRoot(of: image)
+            }
+        }
+        if let ready { return ready }
         let result: Result<String, ImageError> = await withCheckedContinuation { continuation in
             let isFirst = lock.withLock {
                 let isFirst = unpacking[image] == nil
@@ -40,6 +48,18 @@ extension ImageStore {
         let path = "\(directory)/unpacked/\(image.hex)"
         let isHere = Files.isDirectory("\(path)/rootfs") && ImageCatalog.isOurs(path)
         return isHere ? "\(path)/rootfs" : nil
+    }
+
+    /// Whether this node, and not the image, is the reason that an image could not be unpacked.
+    ///
+    /// Only then can another try, or another node, do better. A blob that was damaged on this disk
+    /// has been removed by now, so an image that is still whole is faulty in itself. An image that
+    /// overflows a disk which otherwise has room is too large for it.
+    func isAtFault(for error: ImageError, unpacking image: ImageDigest) -> Bool {
+        if error.isNodeFault { return true }
+        if error.code == .noSpace { return DiskRoom(of: directory)?.isFull != false }
+        let missing = try? lock.withLock { catalog }.missing(of: image)
+        return missing?.isEmpty != true
     }
 
     /// The first owner of files in an unpacked image who is nobody on this node: root has them here.
@@ -109,8 +129,10 @@ extension ImageStore {
             let digest = layer.blob.digest
             do throws(ImageError) {
                 guard blobs.has(layer.blob) else { throw blobs.removeDamaged(digest) }
+                // As with docker the content decides: media types are often wrong.
+                let path = blobs.path(of: digest)
                 let stream = try decompressed(
-                    blobs.path(of: digest), layer.compression, subject: "the layer \(digest)")
+                    path, try compression(of: path), subject: "the layer \(digest)")
                 var tar = TarReader(stream, needsEnd: false)
                 try unpacker.apply(&tar)
                 guard try stream.finish(sizeBytesMax: limits.unpackedSizeBytesMax) == content else {
@@ -118,11 +140,8 @@ extension ImageStore {
                         .corrupt, "the layer \(digest) does not hold what the image says")
                 }
             } catch {
-                let mayBeDamage: Set<ImageError.Code> = [
-                    .corrupt, .truncated, .notAnImage, .unsafePath, .empty, .tooLarge,
-                ]
                 // Damage on this disk, or an image that was made so? The blob's own digest tells.
-                if mayBeDamage.contains(error.code), blobs.sizeBytes(of: digest) != nil {
+                if error.code != .noSpace, blobs.sizeBytes(of: digest) != nil {
                     try blobs.verify(digest, until: deadline)
                 }
                 throw error

@@ -44,8 +44,10 @@ package final class ImageStore: @unchecked Sendable {
     var unpacking: [ImageDigest: [CheckedContinuation<Result<String, ImageError>, Never>]] = [:]
     /// The blobs that peers are sending; guarded by `lock`.
     var receiving: Set<ImageDigest> = []
-    /// Imports and pulls.
+    /// Imports.
     let intake = BlockingQueue(width: ImageStore.heavyMax)
+    /// Pulls: a slow registry must not keep an import waiting.
+    let pulls = BlockingQueue(width: ImageStore.heavyMax)
     /// Unpackings: a slow registry must not keep a task waiting.
     let unpacks = BlockingQueue(width: ImageStore.heavyMax)
     /// Everything that takes milliseconds.
@@ -54,10 +56,12 @@ package final class ImageStore: @unchecked Sendable {
     /// The removal of what nobody sees any more: disks take their time over large trees.
     let sweep: BlockingQueue
 
-    /// How many imports and pulls run at a time, and how many unpackings.
-    package static let heavyMax = 2
+    /// How many imports run at a time, how many pulls, and how many unpackings.
+    ///
+    /// Many, so that a small image shares the machine with large ones and does not wait for them.
+    package static let heavyMax = 16
     /// How many short operations run at a time.
-    package static let lightMax = 4
+    package static let lightMax = 16
 
     /// Opens the store in a directory, which is made if it is not there.
     ///

@@ -6,15 +6,6 @@ struct ImageTools: Sendable {
     /// Where programs are looked for.
     let searchPath: [String]
 
-    /// What a program that was run to its end left behind.
-    struct Result {
-        var code: Int32
-        /// What it wrote to its standard error.
-        var errors: String
-        /// Whether it had to be killed because its time was up.
-        var wasCut: Bool
-    }
-
     /// Finds a program.
     ///
     /// - Throws: `.missingProgram`, with the name of the Debian package that has it.
@@ -22,40 +13,6 @@ struct ImageTools: Sendable {
         if let path = Programs.locate(name, in: searchPath) { return path }
         throw ImageError(
             .missingProgram, "\(name) is missing; install it with: apt-get install \(package)")
-    }
-
-    /// Runs a program to its end, with files for its input and output.
-    static func run(
-        _ path: String, _ arguments: [String], input: Int32 = -1, output: Int32 = -1,
-        environment: [String] = [], within limit: Duration
-    ) throws(ImageError) -> Result {
-        do {
-            let (reader, writer) = try Spawner.pipe()
-            defer { close(reader) }
-            let id: pid_t
-            do {
-                defer { close(writer) }
-                id = try Spawner.spawn(
-                    path, arguments, directory: nil, input: input, output: output, errors: writer,
-                    inherited: -1, environment: environment)
-            }
-            let deadline = ContinuousClock.now + limit
-            var errors = BoundedReader(reader, within: limit)
-            switch errors.drain() {
-            case .ended(let bytes):
-                let code = wait(for: id, until: deadline)
-                return Result(
-                    code: code ?? 137, errors: String(decoding: bytes, as: UTF8.self),
-                    wasCut: code == nil)
-            case .cut(let bytes):
-                kill(id)
-                _ = Spawner.wait(for: id)
-                return Result(
-                    code: 137, errors: String(decoding: bytes, as: UTF8.self), wasCut: true)
-            }
-        } catch {
-            throw ImageError(error)
-        }
     }
 
     /// Waits for a child, and kills it at the deadline; the code is `nil` then.

@@ -1,37 +1,63 @@
 package import Model
 
-/// An image in a registry: a name, and perhaps the digest that it must have there.
+/// An image in a registry: a name with a tag, or with the digest that it must have there.
 package struct RegistryReference: Hashable, Sendable, LosslessStringConvertible {
-    /// The name with its tag.
+    /// The name as it was given.
     package let name: ImageName
-    /// What the registry must serve under it.
-    package let digest: ImageDigest?
 
-    /// As skopeo takes it, with either a tag or a digest: it refuses both together.
-    package var description: String {
-        digest.map { "\(name.repository)@\($0)" } ?? "\(name)"
-    }
-
-    /// The registry; docker's own when the name has none.
-    var host: String {
-        let parts = name.repository.split(separator: "/", maxSplits: 1)
-        guard parts.count == 2, let first = parts.first,
-            first.contains(".") || first.contains(":") || first == "localhost"
-        else { return "docker.io" }
-        return String(first)
-    }
+    /// The name, with either a tag or a digest.
+    package var description: String { "\(name)" }
 
     /// Reads `[HOST[:PORT]/]PATH[:TAG][@DIGEST]`; `nil` when it breaks the grammar.
     package init?(_ description: String) {
-        let parts = description.split(
-            separator: "@", maxSplits: 1, omittingEmptySubsequences: false)
-        guard let name = ImageName(String(parts[0])) else { return nil }
-        if parts.count == 2 {
-            guard let digest = ImageDigest(String(parts[1])) else { return nil }
-            self.digest = digest
-        } else {
-            digest = nil
-        }
+        guard let name = ImageName(description) else { return nil }
         self.name = name
+    }
+
+    /// The repositories in which to look for the image, in order, each with its registry.
+    ///
+    /// A mirror of Docker Hub keeps `x` as `library/x`; another registry keeps it as `x`.
+    func repositories(defaultRegistry: RegistryHost) -> [String] {
+        let host = RegistryHost(of: name, default: defaultRegistry)
+        return (host == .dockerHub ? name.paths.suffix(1) : name.paths).map { "\(host)/\($0)" }
+    }
+}
+
+/// Where a registry listens: `HOST[:PORT]`.
+package struct RegistryHost: Hashable, Sendable, LosslessStringConvertible {
+    /// Host and port.
+    package let description: String
+
+    /// The registry for short names unless the operator sets another.
+    package static let dockerHub = RegistryHost(checked: ImageName.dockerHub)
+
+    /// Reads a host; `nil` unless it can begin an image name (a dot, a port, or `localhost`).
+    package init?(_ description: String) {
+        guard !description.contains("/"), let name = ImageName("\(description)/image"),
+            name.path == "image", description != "library"
+        else { return nil }
+        if let port = RegistryHost.split(description).port, UInt16(port) ?? 0 == 0 { return nil }
+        self.description = name.registry ?? ImageName.dockerHub
+    }
+
+    /// The registry that a name is pulled from.
+    package init(of name: ImageName, default other: RegistryHost) {
+        description = name.registry ?? other.description
+    }
+
+    private init(checked description: String) { self.description = description }
+
+    /// Whether it is on this machine, where it may speak plain HTTP.
+    var isLoopback: Bool {
+        let host = RegistryHost.split(description).host
+        let numbers = host.split(separator: ".")
+        return host == "localhost" || host == "[::1]"
+            || (numbers.count == 4 && numbers[0] == "127"
+                && numbers.allSatisfy { UInt8($0) != nil })
+    }
+
+    private static func split(_ text: String) -> (host: Substring, port: Substring?) {
+        guard text.last != "]", let colon = text.lastIndex(of: ":") else { return (text[...], nil) }
+        return (text[..<colon], text[text.index(after: colon)...])
     }
 }

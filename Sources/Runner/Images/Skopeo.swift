@@ -1,0 +1,137 @@
+import Foundation
+import Glibc
+
+/// Runs skopeo in a work directory, with bounds on its time and output; blocks.
+struct Skopeo {
+    private let program: String
+    private let work: String
+    private let subject: String
+    private let limits: ImageLimits
+    private let deadline: ContinuousClock.Instant
+    /// Called several times a second while skopeo runs; what it throws ends skopeo.
+    var watch: () throws(ImageError) -> Void = {}
+
+    /// The most that is read of skopeo's errors, in bytes.
+    private static let errorsSizeBytesMax = 64 << 10
+    /// How often `watch` is called, in milliseconds.
+    private static let watchMilliseconds: Int32 = 200
+
+    /// Finds the program; `subject` names the image in errors.
+    init(
+        _ tools: ImageTools, in work: String, subject: String, limits: ImageLimits
+    ) throws(ImageError) {
+        program = try tools.find("skopeo", package: "skopeo")
+        self.work = work
+        self.subject = subject
+        self.limits = limits
+        deadline = .now + limits.operationTimeMax
+        for folder in ["scratch", "layout", "layout/blobs", "layout/blobs/sha256"] {
+            guard mkdir("\(work)/\(folder)", 0o700) == 0 else { throw .system("make", folder) }
+        }
+    }
+
+    /// The OCI layout that `copy` writes; blobs that are already in it are not fetched.
+    var layout: String { "\(work)/layout" }
+
+    /// How much is in the layout, blobs that are still coming included.
+    var layoutSizeBytes: UInt64 {
+        [layout, "\(layout)/blobs/sha256"].reduce(0) { sum, folder in
+            Files.names(in: folder).reduce(sum) { sum, name in
+                var status = stat()
+                let isFile =
+                    lstat("\(folder)/\(name)", &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+                return sum + (isFile ? UInt64(status.st_size) : 0)
+            }
+        }
+    }
+
+    /// Copies one image into the layout, without its signatures: a layout cannot hold them.
+    func copy(from source: String, options: [String] = []) throws(ImageError) {
+        // What a killed run left of a blob would count as progress.
+        for name in Files.names(in: layout) where name.hasPrefix("oci-put-blob") {
+            unlink("\(layout)/\(name)")
+        }
+        try run(
+            ["copy", "--quiet", "--remove-signatures"] + options + [source, "oci:layout:image"],
+            output: -1)
+    }
+
+    /// Reads a manifest or an index as the registry serves it.
+    func manifest(of source: String, options: [String]) throws(ImageError) -> [UInt8] {
+        let output = try fresh("output")
+        defer { close(output) }
+        try run(["inspect", "--raw"] + options + [source], output: output)
+        return Files.read(from: output, offset: 0, limit: limits.manifestSizeBytesMax + 1) ?? []
+    }
+
+    private func fresh(_ name: String) throws(ImageError) -> Int32 {
+        unlink("\(work)/\(name)")
+        return try Files.create("\(work)/\(name)")
+    }
+
+    private func run(_ arguments: [String], output: Int32) throws(ImageError) {
+        let id: pid_t
+        let errors: Int32
+        do throws(RunnerError) {
+            // A pipe, not a file: skopeo must be able to say that the disk is full.
+            let (reader, writer) = try Spawner.pipe()
+            defer { close(writer) }
+            do throws(RunnerError) {
+                id = try Spawner.spawn(
+                    program, Skopeo.commonOptions + arguments, directory: work, output: output,
+                    errors: writer, inherited: -1,
+                    environment: ["HOME=\(work)/scratch"] + Skopeo.proxies)
+            } catch {
+                close(reader)
+                throw error
+            }
+            errors = reader
+        } catch {
+            throw ImageError(error)
+        }
+        defer { close(errors) }
+        let text: String
+        do {
+            text = try drain(errors)
+        } catch {
+            ImageTools.kill(id)
+            _ = Spawner.wait(for: id)
+            throw error
+        }
+        guard let code = ImageTools.wait(for: id, until: deadline) else { throw tooSlow }
+        guard code == 0 else { throw SkopeoFailure.error(text, subject: subject) }
+    }
+
+    /// Reads skopeo's errors until it ends; the last ones are kept.
+    private func drain(_ errors: Int32) throws(ImageError) -> String {
+        var text: [UInt8] = []
+        var buffer = [UInt8](repeating: 0, count: 4_096)
+        while true {
+            guard .now < deadline else { throw tooSlow }
+            try watch()
+            var polled = pollfd(fd: errors, events: Int16(POLLIN), revents: 0)
+            guard poll(&polled, 1, Skopeo.watchMilliseconds) > 0 else { continue }
+            let count = read(errors, &buffer, buffer.count)
+            if count < 0, errno == EINTR { continue }
+            guard count > 0 else { return String(decoding: text, as: UTF8.self) }
+            text = (text + buffer[..<count]).suffix(Skopeo.errorsSizeBytesMax)
+        }
+    }
+
+    private var tooSlow: ImageError {
+        ImageError(.timedOut, "fetching \(subject) took too long, and was given up")
+    }
+
+    /// Paths are relative to the work directory: a colon in one would be read as a tag.
+    private static let commonOptions = [
+        "--tmpdir", "scratch", "--override-os", "linux", "--override-arch", Platform.architecture,
+    ]
+
+    /// The proxy settings of the daemon hold for its tools too.
+    private static var proxies: [String] {
+        let names = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"]
+        return (names + names.map { $0.lowercased() }).compactMap { (name: String) -> String? in
+            getenv(name).map { "\(name)=\(String(cString: $0))" }
+        }
+    }
+}

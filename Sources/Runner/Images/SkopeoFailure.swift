@@ -1,0 +1,61 @@
+import Foundation
+
+/// Tells from skopeo's message what went wrong.
+enum SkopeoFailure {
+    /// What Go says when a server answers a TLS handshake with plain HTTP.
+    static let plainHTTP = "server gave HTTP response to HTTPS"
+
+    private typealias Row = (code: ImageError.Code, sentence: String, words: [String])
+
+    /// The first row with a matching word counts; `.unreachable` is what a retry may cure.
+    private static let table: [Row] = [
+        (.noSpace, "the disk is full", ["no space left on device", "disk quota exceeded"]),
+        (
+            .denied, "the registry refuses these credentials, or wants some",
+            [
+                "unauthorized:", "authentication required", "denied:", "403 Forbidden",
+                "403 (Forbidden)", "401 (Unauthorized)", "invalid username/password",
+                "StatusCode: 403",
+            ]
+        ),
+        (.untrusted, "the registry does not use TLS, which is required off loopback", [plainHTTP]),
+        (.untrusted, "the registry's certificate is not trusted", ["x509:", "certificate signed"]),
+        (
+            .otherPlatform, "the image is not for \(Platform.current)",
+            ["no image found in manifest list", "no image found in image index"]
+        ),
+        (
+            .notFound, "the registry has no such image",
+            [
+                "manifest unknown", "name unknown", "repository name not known", "not found",
+                "Not Found", "StatusCode: 404", "HTTP 404",
+            ]
+        ),
+        (
+            .unreachable, "the registry can't be reached",
+            [
+                "connection refused", "no such host", "no route to host", "i/o timeout",
+                "network is unreachable", "connection reset", "TLS handshake", "broken pipe",
+                "failure in name resolution", "server misbehaving", "EOF", "stream error", "GOAWAY",
+                "connection timed out", "connection broken", "closed idle connection",
+                // What skopeo concludes when `/v2/` fails and the next request does not.
+                "can't talk to a V1",
+            ]
+        ),
+    ]
+
+    /// The error for what skopeo wrote before it failed.
+    static func error(_ output: String, subject: String) -> ImageError {
+        let reason = ImageTools.lastLine(output)
+        // The body of an error page may say anything: its status comes first.
+        let busy = #/(?i)status[a-z :]{0,24}(5\d\d|408|429)\b|too ?many ?requests|HTTP (408|429) /#
+        if output.contains(busy) {
+            return ImageError(
+                .unreachable, "can't fetch \(subject): the registry is unavailable (\(reason))")
+        }
+        if let row = table.first(where: { row in row.words.contains { output.contains($0) } }) {
+            return ImageError(row.code, "can't fetch \(subject): \(row.sentence) (\(reason))")
+        }
+        return ImageError(.failed, "can't fetch \(subject): \(reason)")
+    }
+}
