@@ -29,12 +29,12 @@ extension Node {
         case .unavailable(let digest, let reason):
             for id in (imageWaits.removeValue(forKey: digest) ?? []).sorted() {
                 // Nothing has run: another node may have the image, or this one later.
-                container(
-                    id, .vanished("the image \(digest.short) can't be had: \(reason)"), at: now,
-                    emit: emit)
+                container(id, .vanished(MissingImage.text(digest, reason)), at: now, emit: emit)
             }
         case .named(let request):
             emit(.reply(request, .accepted))
+        case .copied(let request, let copies):
+            emit(.reply(request, .imageCopies(copies)))
         case .refused(let request, let refusal):
             emit(.reply(request, .refused(refusal)))
         case .dropped(let reason):
@@ -87,7 +87,7 @@ extension Node {
             spec.rootfs = .image(name, digest)
             return spec
         }
-        guard let digest = images.catalog[name]?.digest else {
+        guard let digest = images.catalog.resolve(name)?.entry.digest else {
             throw Refusal(
                 .notFound,
                 "there is no image \(name) in the cluster; `client image import FILE \(name)` or "
@@ -100,8 +100,11 @@ extension Node {
 
     /// The cluster's images by name, as far as this node knows.
     package var imageNames: [(name: ImageName, entry: ImageEntry)] {
-        images.catalog.rows.filter { $0.entry.digest != nil }.map { ($0.name, $0.entry) }
+        images.catalog.listed.map { ($0.name, $0.entry) }
     }
+
+    /// What a name stands for in any of its spellings, as far as this node knows.
+    package func image(named name: ImageName) -> ImageEntry? { images.catalog.resolve(name)?.entry }
 
     /// Those of the store's images that it must not drop to make room.
     ///

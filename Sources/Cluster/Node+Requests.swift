@@ -63,6 +63,8 @@ extension Node {
             images(
                 .name(id, name, digest, sizeBytes: sizeBytes, wall: wallTime(at: now)), at: now,
                 emit: emit)
+        case .copyImage(let name):
+            images(.copy(id, name), at: now, emit: emit)
         case .drain:
             if activity == .active { activity = .draining }
             lock(.yieldLeadership, at: now, emit: emit)

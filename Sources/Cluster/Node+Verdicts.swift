@@ -22,16 +22,17 @@ extension Node {
         if state.isTerminal { return "the task has ended (\(state.rawValue))" }
         if state != .queued, let holder = record.latestAttempt?.node {
             if holder == node.id {
-                return absence(ofHolderOf: record, quorumWait) ?? "it has the task"
+                return absence(ofHolderOf: record, quorumWait) ?? holderVerdict(of: record)
             }
             guard isVoid(record) else { return "another node has the task" }
         }
         guard node.state == .alive else { return "it \(node.state.words)" }
         let lack = lack(of: node, for: record.spec)
+        let obstacle = lack.map { "it \($0)" } ?? missingImage(of: record, on: node.id)
         if let quorumWait {
-            return lack.map { "\(quorumWait); besides, it \($0)" } ?? quorumWait
+            return obstacle.map { "\(quorumWait); besides, \($0)" } ?? quorumWait
         }
-        if let lack { return "it \(lack)" }
+        if let obstacle { return obstacle }
         if node.id == id, !isLeaseHeld(at: now) {
             return "it has no lease: the lock's voters do not answer"
         }
@@ -47,6 +48,25 @@ extension Node {
         }
         return stealer.hasRoom(for: record.spec.resources)
             ? "it may take the task at any moment" : causeOfNoRoom
+    }
+
+    /// What is said of the node that has claimed a task and is in reach.
+    private func holderVerdict(of record: TaskRecord) -> String {
+        guard record.state == .claimed, case .image(let name, _) = record.spec.rootfs,
+            let holder = record.latestAttempt?.node
+        else { return "it has the task" }
+        guard let missing = missingImage(of: record, on: holder) else {
+            return "it has the task, and is fetching or unpacking the image \(name)"
+        }
+        return "it has the task, and tries again; \(missing)"
+    }
+
+    /// Why a node cannot get the task's image: by this node's fetch or the last attempt.
+    private func missingImage(of record: TaskRecord, on node: NodeID) -> String? {
+        guard let image = record.spec.rootfs.imageDigest,
+            node != id || !images.complete.contains(image)
+        else { return nil }
+        return MissingImage.obstacle(to: record, failures: node == id ? images.failures : [:])
     }
 
     private var causeOfNoRoom: String {

@@ -27,6 +27,7 @@ final class ImageBench {
     private(set) var ready: [Int: [ImageDigest]] = [:]
     private(set) var unavailable: [Int: [String]] = [:]
     private(set) var named: [RequestID] = []
+    private(set) var copies: [RequestID: Int] = [:]
     private(set) var refused: [RequestID: Refusal] = [:]
     private(set) var sentBytes = 0
     private(set) var asks: [Int] = []
@@ -83,6 +84,12 @@ final class ImageBench {
         step(
             index,
             .name(RequestID(lastRequest), name, digest, sizeBytes: 1, wall: wall))
+        return RequestID(lastRequest)
+    }
+
+    func waitForCopy(of name: ImageName, on index: Int) -> RequestID {
+        lastRequest += 1
+        step(index, .copy(RequestID(lastRequest), name))
         return RequestID(lastRequest)
     }
 
@@ -150,6 +157,7 @@ final class ImageBench {
                 case .unavailable(_, let reason):
                     unavailable[index, default: []].append(reason)
                 case .named(let request): named.append(request)
+                case .copied(let request, let count): copies[request] = count
                 case .refused(let request, let refusal): refused[request] = refusal
                 case .dropped: break
                 }

@@ -174,6 +174,12 @@ import Testing
         #expect(report.counts.clonesStopped > 0)
     }
 
+    @Test func `second copies of images are checked against the disks`() {
+        let report = World.run(scenario(faults: []))
+        #expect(report.violation == nil)
+        #expect(report.counts.imageCopies >= 3)
+    }
+
     @Test func `acknowledgements are checked again after a disk is gone`() {
         var copies = 0
         var checked = 0

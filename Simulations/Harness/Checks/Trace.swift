@@ -164,6 +164,7 @@ package struct Trace {
         case .joined: 43
         case .token: 44
         case .evicted(let nodes): UInt64(nodes.count) << 8 | 48
+        case .imageCopies(let copies): UInt64(copies) << 8 | 49
         case .refused: 45
         }
     }

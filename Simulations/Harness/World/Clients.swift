@@ -15,6 +15,8 @@ enum ClientStep {
     case forget(NodeID)
     /// Imports an image, unless that was done.
     case importImage(Int)
+    /// Waits for the second copy of an image that a machine has named.
+    case copyImage(Int, machine: Int)
 }
 
 /// One task, as its client sees it.
@@ -78,6 +80,7 @@ struct Clients {
         case join
         case forget
         case nameImage(Int)
+        case copyImage(Int)
         case evict
         case leave
     }
@@ -183,6 +186,7 @@ extension World {
         case .cancel(let number): cancel(number)
         case .meddle(let number): meddle(number)
         case .importImage(let number): importImage(number)
+        case .copyImage(let number, let machine): copyImage(number, on: machines[machine])
         case .forget(let node):
             queue.insert(.client(.forget(node)), at: now + 5_000_000_000)
             if let machine = anyMember() { ask(machine, .forget(node), for: .forget) }
@@ -269,7 +273,9 @@ extension World {
                 machine: machine.index, incarnation: machine.incarnation)
         case (.cancel(let number), .refused(let refusal)):
             if refusal.code == .conflict { clients.jobs[number].isCancelSettled = true }
-        case (.nameImage(let number), .accepted): namedImages.insert(number)
+        case (.nameImage(let number), .accepted): imageNamed(number, by: machine)
+        case (.copyImage(let number), .imageCopies(let copies)):
+            checkCopies(ofImage: number, copies, by: machine, asked: entry.asked)
         case (.leave, .accepted): left(machine, asked: entry.asked)
         case (.token(let joiner), .token(let token, _)): join(joiner, with: token, by: machine)
         default: break

@@ -32,6 +32,34 @@ extension World {
             machine, .nameImage(image.name, image.digest, sizeBytes: 1), for: .nameImage(number))
     }
 
+    /// The name is on the importing machine's disk: the import goes on to wait for a second copy.
+    func imageNamed(_ number: Int, by machine: Machine) {
+        namedImages.insert(number)
+        queue.insert(.client(.copyImage(number, machine: machine.index)), at: now)
+    }
+
+    /// Asks a machine to wait for the second copy of an image.
+    func copyImage(_ number: Int, on machine: Machine) {
+        guard machine.node?.isMember == true else { return }
+        ask(machine, .copyImage(library.images[number].name), for: .copyImage(number))
+    }
+
+    /// An import's count of copies must be true: that many disks hold the image and its name.
+    func checkCopies(ofImage number: Int, _ copies: Int, by machine: Machine, asked: Int64) {
+        // A disk that was lost meanwhile may have been among them.
+        guard asked > lastLoss, copies > 1 else { return }
+        let image = library.images[number]
+        let others = (machines + [impostor].compactMap { $0 }).count {
+            $0 !== machine && $0.images.isComplete(image)
+                && $0.disk[.images, Array(image.name.storedText.utf8)] != nil
+        }
+        counts.imageCopies += 1
+        guard others + 1 < copies else { return }
+        checker.fail(
+            "\(machine.name) says that \(copies) disks hold \(image.name), but \(others) other "
+                + "disks do", at: now)
+    }
+
     /// A container is made from an image only where all of it is.
     func checkImage(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard let digest = spec.rootfs.imageDigest, let image = library.image(digest),

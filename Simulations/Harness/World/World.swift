@@ -359,6 +359,8 @@ package struct Counts: Sendable {
     package var entries = 0
     /// Acknowledgements of which the disks were counted.
     package var acknowledgements = 0
+    /// Second copies of images that were checked against the disks.
+    package var imageCopies = 0
     /// Nodes that have left when they were asked to.
     package var departures = 0
     /// Containers that were made.

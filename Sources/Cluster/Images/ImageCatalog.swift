@@ -64,6 +64,34 @@ package struct ImageCatalog: Hashable, Sendable {
     /// What a name stands for; `nil` when it was never given.
     package subscript(name: ImageName) -> ImageEntry? { entries[name] }
 
+    /// The row of the image that a name means; `nil` when it means none.
+    ///
+    /// The name's own spelling comes first: earlier versions kept `x` and `docker.io/library/x`
+    /// apart. `NAME@DIGEST` also means the image with that digest, whatever it is called.
+    func resolve(_ name: ImageName) -> Row? {
+        if let entry = entries[name], entry.digest != nil { return Row(name: name, entry: entry) }
+        let others = liveSpellings(of: name).compactMap { spelling in
+            entries[spelling].map { Row(name: spelling, entry: $0) }
+        }
+        if let newest = others.max(by: { $1.entry.isNewer(than: $0.entry) }) { return newest }
+        guard let digest = name.digest else { return nil }
+        return entries.filter { $0.value.digest == digest }.min { $0.key < $1.key }
+            .map { Row(name: $0.key, entry: $0.value) }
+    }
+
+    /// The spellings of a name that stand for an image.
+    func liveSpellings(of name: ImageName) -> [ImageName] {
+        name.spellings.filter { entries[$0]?.digest != nil }
+    }
+
+    /// The rows that stand for an image; of spellings that mean the same one, only the shortest.
+    var listed: [Row] {
+        rows.filter { row in
+            row.entry.digest != nil
+                && row.name.spellings.first { entries[$0]?.digest == row.entry.digest } == row.name
+        }
+    }
+
     /// All rows by name, removed ones included.
     var rows: [Row] {
         entries.map { Row(name: $0.key, entry: $0.value) }.sorted { $0.name < $1.name }

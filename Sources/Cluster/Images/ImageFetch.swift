@@ -2,7 +2,7 @@ import Model
 
 /// Getting one image from other nodes, part by part.
 struct ImageFetch: Sendable {
-    /// Whether a container waits for it; else it is only to be kept.
+    /// Whether a container or an import waits for it; else it is only to be kept.
     var isNeeded: Bool
     /// What is missing, in the order of fetching.
     var parts: [ImagePart] = []
@@ -17,11 +17,15 @@ struct ImageFetch: Sendable {
     var isActive = false
     /// How often the store was asked what is missing.
     var rounds = 0
+    /// How much has come so far, in bytes.
+    var fetchedBytes: UInt64 = 0
     /// What the last source said.
     var problem = "no node in reach has it"
 
     /// How many fetches get chunks at a time.
-    static let activeMax = 4
+    static let activeMax = 8
+    /// How many of those may be fetches that nothing waits for: they must not hold up a task.
+    static let backgroundMax = 2
     /// How many images may wait to be fetched.
     static let waitingMax = 1_024
     /// How many nodes are asked for one image before it counts as unavailable.
@@ -44,8 +48,9 @@ extension ImageReplica {
         _ digest: ImageDigest, isNeeded: Bool, at now: Instant, emit: (ImageEffect) -> Void
     ) {
         if fetches[digest] != nil {
-            if isNeeded { fetches[digest]?.isNeeded = true }
-            return
+            guard isNeeded else { return }
+            fetches[digest]?.isNeeded = true
+            return startWaiting(at: now, emit: emit)
         }
         guard fetches.count < ImageFetch.waitingMax else {
             if isNeeded { emit(.unavailable(digest, reason: "too many images are fetched")) }
@@ -61,6 +66,7 @@ extension ImageReplica {
         switch event {
         case .stock(let digest, .complete):
             complete.insert(digest)
+            failures[digest] = nil
             guard fetches[digest] != nil else { return }
             finish(digest, at: now, emit: emit)
             emit(.ready(digest))
@@ -99,8 +105,10 @@ extension ImageReplica {
     /// Those that a container waits for come first.
     private mutating func startWaiting(at now: Instant, emit: (ImageEffect) -> Void) {
         while fetches.values.count(where: \.isActive) < ImageFetch.activeMax {
+            let background = fetches.values.count { $0.isActive && !$0.isNeeded }
             let place =
-                waiting.firstIndex { fetches[$0]?.isNeeded == true } ?? waiting.indices.first
+                waiting.firstIndex { fetches[$0]?.isNeeded == true }
+                ?? (background < ImageFetch.backgroundMax ? waiting.indices.first : nil)
             guard let place else { return }
             let digest = waiting.remove(at: place)
             guard fetches[digest] != nil else { continue }
@@ -160,6 +168,7 @@ extension ImageReplica {
         }
         fetches[digest]?.read = nil
         fetches[digest]?.deadline = nil
+        fetches[digest]?.fetchedBytes += UInt64(chunk.bytes.count)
         emit(.store(.write(image: digest, part: part.digest, chunk)))
     }
 
@@ -200,6 +209,8 @@ extension ImageReplica {
         _ digest: ImageDigest, _ reason: String, at now: Instant, emit: (ImageEffect) -> Void
     ) {
         let isNeeded = fetches[digest]?.isNeeded == true
+        if failures.count >= ImageFetch.waitingMax { failures = [:] }
+        failures[digest] = reason
         finish(digest, at: now, emit: emit)
         if isNeeded { emit(.unavailable(digest, reason: reason)) }
     }

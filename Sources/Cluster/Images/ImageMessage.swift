@@ -10,12 +10,18 @@ enum ImageMessage {
     case ask(ImageReadID, ImageDigest, offset: UInt64)
     /// The excerpt; `nil` when the sender does not have the part.
     case answer(ImageReadID, ImageChunk?)
+    /// Store this name and its image, and say how far that is; repeated until it is done.
+    case copy(ImageReadID, ImageCatalog.Row)
+    /// Whether name and image are on the sender's disk, and how much it has fetched so far.
+    case copied(ImageReadID, isDone: Bool, fetchedBytes: UInt64)
 
     private enum Kind: UInt8 {
         case offer = 1
         case rows = 2
         case ask = 3
         case answer = 4
+        case copy = 5
+        case copied = 6
     }
 
     /// How many rows travel in one message.
@@ -41,6 +47,15 @@ enum ImageMessage {
             writer.varint(read.value)
             writer.bool(chunk != nil)
             chunk?.encode(into: &writer)
+        case .copy(let wait, let row):
+            writer.byte(Kind.copy.rawValue)
+            writer.varint(wait.value)
+            row.encode(into: &writer)
+        case .copied(let wait, let isDone, let fetchedBytes):
+            writer.byte(Kind.copied.rawValue)
+            writer.varint(wait.value)
+            writer.bool(isDone)
+            writer.varint(fetchedBytes)
         }
         return writer.bytes
     }
@@ -63,6 +78,13 @@ enum ImageMessage {
         case .answer:
             let read = ImageReadID(try reader.varint())
             self = .answer(read, try reader.bool() ? try ImageChunk(from: &reader) : nil)
+        case .copy:
+            let wait = ImageReadID(try reader.varint())
+            self = .copy(wait, try ImageCatalog.Row(from: &reader))
+        case .copied:
+            let wait = ImageReadID(try reader.varint())
+            let isDone = try reader.bool()
+            self = .copied(wait, isDone: isDone, fetchedBytes: try reader.varint())
         }
         try reader.end()
     }

@@ -10,6 +10,8 @@ enum ImageEvent {
     case store(ImageStoreEvent)
     /// A name is given to an image of this node's store, or taken away.
     case name(RequestID, ImageName, ImageDigest?, sizeBytes: UInt64, wall: WallTime)
+    /// A client waits until a second node has this name and its image.
+    case copy(RequestID, ImageName)
     /// A container needs the image here.
     case need(ImageDigest)
     /// The write is on disk, or will never be.
@@ -32,6 +34,8 @@ enum ImageEffect {
     case unavailable(ImageDigest, reason: String)
     /// The name is on this node's disk.
     case named(RequestID)
+    /// The wait for a second copy is over: this many disks are known to hold name and image.
+    case copied(RequestID, copies: Int)
     /// The name was not given, or is not on disk.
     case refused(RequestID, Refusal)
     /// What a peer sent makes no sense.
@@ -60,7 +64,10 @@ struct ImageReplica: Sendable {
     var waiting: [ImageDigest] = []
     /// Whose questions are being answered.
     var serving: [ImageReadID: (peer: NodeID, read: ImageReadID)] = [:]
+    /// Why the last fetch of an image failed, for at most `ImageFetch.waitingMax` images.
+    var failures: [ImageDigest: String] = [:]
     var lastRead: UInt64
+    private var copyWaits = ImageCopyWaits()
     private var lastTicket: UInt64 = 0
     private var requests: [ImageTicket: RequestID] = [:]
     /// Names whose entries a full disk has refused.
@@ -104,7 +111,9 @@ struct ImageReplica: Sendable {
         switch event {
         case .peers(let peers):
             guard peers != self.peers else { return }
+            let former = Set(self.peers)
             self.peers = peers
+            greet(peers.filter { !former.contains($0) }, besides: former, emit: emit)
             let present = Set(peers)
             lastSent = lastSent.filter { present.contains($0.key) }
             sourcesChanged(at: now, emit: emit)
@@ -119,6 +128,13 @@ struct ImageReplica: Sendable {
         case .name(let request, let name, let digest, let sizeBytes, let wall):
             self.name(
                 request, name, digest, sizeBytes: sizeBytes, wall: wall, at: now, emit: emit)
+        case .copy(let request, let name):
+            guard let row = catalog.resolve(name) else {
+                return emit(.refused(request, .noImage(name)))
+            }
+            lastRead += 1
+            copyWaits.add(ImageReadID(lastRead), for: request, row, at: now, emit: emit)
+            copyWaits.poll(peers, at: now, emit: emit)
         case .need(let digest):
             fetch(digest, isNeeded: true, at: now, emit: emit)
         case .persisted(let ticket, let isDone):
@@ -135,6 +151,7 @@ struct ImageReplica: Sendable {
     var nextDeadline: Instant? {
         var next = nextOffer
         next.bringForward(to: nextUpkeep)
+        next.bringForward(to: copyWaits.nextDeadline)
         for fetch in fetches.values { next.bringForward(to: fetch.deadline) }
         return next
     }
@@ -148,6 +165,7 @@ struct ImageReplica: Sendable {
             }
         }
         fetchesDue(at: now, emit: emit)
+        copyWaits.poll(peers, at: now, emit: emit)
         if let due = nextUpkeep, due <= now {
             nextUpkeep = catalog.count > 0 ? now + ImageReplica.upkeepInterval : nil
             save([], request: nil, emit: emit)
@@ -168,11 +186,11 @@ struct ImageReplica: Sendable {
         wall: WallTime, at now: Instant, emit: (ImageEffect) -> Void
     ) {
         let known = catalog[name]
-        if digest == nil, known?.digest == nil {
-            return emit(
-                .refused(request, Refusal(.notFound, "there is no image of the name \(name)")))
-        }
-        guard known != nil || !catalog.isFull else {
+        // Every spelling that is in use changes: earlier versions look each one up by itself.
+        var names = catalog.liveSpellings(of: name)
+        if digest != nil, !names.contains(name) { names.append(name) }
+        guard !names.isEmpty else { return emit(.refused(request, .noImage(name))) }
+        guard digest == nil || known != nil || !catalog.isFull else {
             return emit(
                 .refused(
                     request,
@@ -181,17 +199,22 @@ struct ImageReplica: Sendable {
                         "the cluster has \(ImageCatalog.namesMax) names of images, removed ones "
                             + "included; use one of those again")))
         }
-        let stamp = min(
-            max(UInt64(clamping: wall.milliseconds), (known?.stamp ?? 0) + 1),
-            ImageEntry.stampMax)
-        let row = ImageCatalog.Row(
-            name: name,
-            entry: ImageEntry(digest: digest, sizeBytes: sizeBytes, stamp: stamp, node: node))
-        _ = catalog.join(row)
-        if let digest { complete.insert(digest) }
-        save([name], request: request, emit: emit)
+        let rows = names.map { name in
+            let stamp = min(
+                max(UInt64(clamping: wall.milliseconds), (catalog[name]?.stamp ?? 0) + 1),
+                ImageEntry.stampMax)
+            return ImageCatalog.Row(
+                name: name,
+                entry: ImageEntry(digest: digest, sizeBytes: sizeBytes, stamp: stamp, node: node))
+        }
+        for row in rows { _ = catalog.join(row) }
+        if let digest {
+            complete.insert(digest)
+            failures[digest] = nil
+        }
+        save(names, request: request, emit: emit)
         for peer in somePeers(ImageReplica.pushMax) {
-            emit(.send(ImageMessage.rows([row], wantsYours: false).encoded, to: peer))
+            emit(.send(ImageMessage.rows(rows, wantsYours: false).encoded, to: peer))
         }
         expectUpkeep(at: now)
     }
@@ -213,7 +236,7 @@ struct ImageReplica: Sendable {
         let writes: [DurableWrite] = all.compactMap { name in
             catalog[name].map {
                 .put(
-                    .images, key: Array(name.description.utf8),
+                    .images, key: Array(name.storedText.utf8),
                     value: ImageCatalog.Row(name: name, entry: $0).encoded)
             }
         }
@@ -249,6 +272,42 @@ struct ImageReplica: Sendable {
             serve(read, part, offset, to: peer, emit: emit)
         case .answer(let read, let chunk):
             answered(read, chunk, by: peer, at: now, emit: emit)
+        case .copy(let wait, let row):
+            copy(row, for: wait, of: peer, at: now, emit: emit)
+        case .copied(let wait, let isDone, let fetchedBytes):
+            copyWaits.answered(
+                wait, by: peer, isDone: isDone, fetchedBytes: fetchedBytes, at: now, emit: emit)
+        }
+    }
+
+    /// Stores a name and its image for a peer that waits for a second copy, and says how far that is.
+    private mutating func copy(
+        _ row: ImageCatalog.Row, for wait: ImageReadID, of peer: NodeID, at now: Instant,
+        emit: (ImageEffect) -> Void
+    ) {
+        guard let digest = row.entry.digest else { return }
+        learn([row], from: peer, at: now, emit: emit)
+        let isHere = complete.contains(digest)
+        if !isHere { fetch(digest, isNeeded: true, at: now, emit: emit) }
+        let isSaved =
+            catalog[row.name] != nil && !dirty.contains(row.name)
+            && !unsaved.values.contains { $0.contains(row.name) }
+        let answer = ImageMessage.copied(
+            wait, isDone: isHere && isSaved, fetchedBytes: fetches[digest]?.fetchedBytes ?? 0)
+        emit(.send(answer.encoded, to: peer))
+    }
+
+    /// Sends the catalog to members that have come into reach, without waiting for the next offer.
+    ///
+    /// A node that does not know a name pulls it from a registry, and would replace an import.
+    /// Only the few members with the lowest IDs send it.
+    private func greet(
+        _ arrivals: [NodeID], besides former: Set<NodeID>, emit: (ImageEffect) -> Void
+    ) {
+        guard catalog.count > 0, former.count(where: { $0 < node }) < ImageReplica.rumourFanout
+        else { return }
+        for peer in arrivals.prefix(ImageReplica.rumourFanout) {
+            sendCatalog(to: peer, wantsYours: false, emit: emit)
         }
     }
 
@@ -259,6 +318,10 @@ struct ImageReplica: Sendable {
         if let last = lastSent[peer], now < last + ImageReplica.wholeInterval { return }
         guard lastSent[peer] != nil || peers.contains(peer) else { return }
         lastSent[peer] = now
+        sendCatalog(to: peer, wantsYours: wantsYours, emit: emit)
+    }
+
+    private func sendCatalog(to peer: NodeID, wantsYours: Bool, emit: (ImageEffect) -> Void) {
         var rows = catalog.rows[...]
         repeat {
             let page = Array(rows.prefix(ImageMessage.rowsMax))
@@ -280,5 +343,11 @@ struct ImageReplica: Sendable {
             emit(.send(message, to: next))
         }
         expectUpkeep(at: now)
+    }
+}
+
+extension Refusal {
+    fileprivate static func noImage(_ name: ImageName) -> Refusal {
+        Refusal(.notFound, "there is no image of the name \(name)")
     }
 }

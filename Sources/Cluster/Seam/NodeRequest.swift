@@ -44,6 +44,9 @@ package enum NodeRequest: Sendable {
     /// Give a name to a whole image of this node's store, or take one away (`nil`); answered by
     /// `accepted` once that is on this node's disk.
     case nameImage(ImageName, ImageDigest?, sizeBytes: UInt64)
+    /// Wait until a second node has this name and its image on disk; answered by `imageCopies`, also
+    /// when no node in reach makes progress with it.
+    case copyImage(ImageName)
     /// Stop taking work; running tasks go on. Answered by `accepted`.
     case drain
 }
@@ -60,6 +63,8 @@ package enum AckLevel: Hashable, Sendable {
 package enum NodeReply: Sendable {
     /// The task is taken in, and on this many disks.
     case submitted(TaskID, copies: Int)
+    /// This many disks are known to hold the image and its name.
+    case imageCopies(Int)
     /// Done, or under way.
     case accepted
     /// An excerpt of a log, and the attempt that it belongs to (`nil`: the task has not run yet;

@@ -1,0 +1,29 @@
+import Model
+
+/// Says that a task waits because its image cannot be fetched from any node.
+///
+/// The node that tried writes the cause into the attempt's row, so every node can show it.
+enum MissingImage {
+    /// The reason of an attempt whose image could not be fetched; every version writes this form.
+    static func text(_ image: ImageDigest, _ cause: String) -> String {
+        "the image \(image.short) can't be had: \(cause)"
+    }
+
+    /// What a task that has not started lacks; `nil` when its image is not known to be missing.
+    ///
+    /// - Parameters:
+    ///   - record: The task.
+    ///   - failures: Why a node's own fetches failed; these come before the last attempt.
+    /// - Returns: The image's name, the cause and the remedy.
+    static func obstacle(to record: TaskRecord, failures: [ImageDigest: String]) -> String? {
+        guard case .image(let name, let image?) = record.spec.rootfs else { return nil }
+        let prefix = text(image, "")
+        let last = record.attempts.last { $0.phase.isTerminal }
+        let written = last.flatMap { attempt in
+            attempt.reason.hasPrefix(prefix) ? String(attempt.reason.dropFirst(prefix.count)) : nil
+        }
+        guard let cause = failures[image] ?? written else { return nil }
+        return "the image \(name) (\(image.short)) is missing: \(cause); start a node that has "
+            + "it, or import or pull it again"
+    }
+}
