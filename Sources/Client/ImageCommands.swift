@@ -63,8 +63,9 @@ struct ImageImportCommand: AsyncParsableCommand {
         commandName: "import", abstract: "Make an image of a file or a directory.",
         discussion: """
             FILE is a tarball of a root file system (plain, gzip, xz or zstd), of an OCI layout, or \
-            of 'docker save'; a directory is a root file system or an OCI layout. The node that is \
-            asked keeps the image; the others get it when they need it.
+            of 'docker save'; a directory is a root file system or an OCI layout. Of several \
+            images in it, NAME chooses one. The command waits until a second node has the image; \
+            the others get it when they need it.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -78,6 +79,7 @@ struct ImageImportCommand: AsyncParsableCommand {
             return try await Connection(common.node).upload(
                 "\(APIPaths.images)?name=\(target)", source, as: ImageView.self)
         }
+        if let notice = image.notice { Output.error("client: \(notice)") }
         Output.line(image.digest)
     }
 }
@@ -88,10 +90,11 @@ struct ImagePullCommand: AsyncParsableCommand {
         commandName: "pull", abstract: "Get an image from a registry, for the whole cluster.")
 
     @OptionGroup var common: CommonOptions
-    @Argument(help: "HOST[:PORT]/PATH[:TAG][@DIGEST].") var reference: String
+    @Argument(help: "[HOST[:PORT]/]PATH[:TAG][@DIGEST].") var reference: String
     @Option(help: "What the image is called from now on (default: the reference).")
     var name: String?
-    @Option(help: "A file with USER:PASSWORD for the registry.") var credentials: String?
+    @Option(help: "A file with USER:PASSWORD (default: what docker or podman login has stored).")
+    var credentials: String?
     @Option(help: "A file with the certificate of the registry's authority, in PEM.")
     var authority: String?
 
@@ -100,9 +103,7 @@ struct ImagePullCommand: AsyncParsableCommand {
             let request = PullRequest(
                 reference: reference, name: name, credentials: try text(of: credentials),
                 authority: try text(of: authority))
-            return try await Connection(common.node).ask(
-                .POST, "\(APIPaths.images)/pull", request, as: ImageView.self,
-                timeout: ImageCommand.timeMax)
+            return try await ImagePull(connection: Connection(common.node)).pull(request)
         }
         Output.line(image.digest)
     }
@@ -166,7 +167,7 @@ extension ImageCommand {
     ///
     /// - Throws: `InvalidInput` for what is no name.
     static func escaped(_ name: String) throws -> String {
-        guard let whole = ImageName(name)?.description,
+        guard let whole = ImageName(name)?.storedText,
             let escaped = whole.addingPercentEncoding(withAllowedCharacters: .alphanumerics)
         else {
             throw InvalidInput(

@@ -37,8 +37,10 @@ struct RunCommand: AsyncParsableCommand {
     var workdir: String?
     @Option(help: "A directory on the nodes, below their --allow-volume, as root file system.")
     var rootfs: String?
-    @Option(help: "An image of the cluster to run in: NAME or NAME:TAG; see: client image.")
+    @Option(help: "Image to run in: NAME, NAME:TAG or NAME@DIGEST; see: client image.")
     var image: String?
+    @Option(help: "When to pull --image from its registry (default: missing).")
+    var pull: PullPolicy?
     @Option(name: [.customShort("v"), .long], help: "HOST:CONTAINER[:ro].")
     var volume: [String] = []
     @Option(
@@ -81,10 +83,14 @@ struct RunCommand: AsyncParsableCommand {
         }
         try await reporting(code: 125) {
             let connection = try Connection(common.node)
-            let id = newID()
             let spec = try spec()
-            let request = SubmitRequest(id: id, spec: spec, ack: ack)
             let terminal = try terminal()
+            // Before signals are caught: Ctrl-C ends the client, and with it the pull.
+            if let image {
+                try await ImagePull(connection: connection).prepare(image, pull ?? .missing)
+            }
+            let id = newID()
+            let request = SubmitRequest(id: id, spec: spec, ack: ack)
             let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
             let interrupts =
                 detach ? nil : Interrupts(task: id, runsAgain: runsAgain, terminal: terminal)
@@ -157,6 +163,9 @@ struct RunCommand: AsyncParsableCommand {
         var spec = SpecView(command: RunCommand.withoutSeparator(command))
         guard !spec.command.isEmpty || image != nil else {
             throw ClientFailure("run: give a command, such as: client run ls -l", code: 125)
+        }
+        guard pull == nil || image != nil else {
+            throw ClientFailure("run: --pull needs an image; add --image NAME", code: 125)
         }
         spec.name = name
         spec.labels = label

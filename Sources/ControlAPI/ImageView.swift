@@ -1,6 +1,6 @@
 /// One name of an image, and what it stands for.
 package struct ImageView: Codable, Hashable, Sendable {
-    /// The name, its tag included.
+    /// The name, with its tag or its digest.
     package var name: String
     /// The image: `sha256:` and 64 digits.
     package var digest: String
@@ -12,6 +12,10 @@ package struct ImageView: Codable, Hashable, Sendable {
     package var named: String
     /// Whether all of the image is on the node that was asked.
     package var present: Bool
+    /// After an import or a pull: how many disks are known to hold it.
+    package var copies: Int?
+    /// After an import or a pull: what the user should know, such as that only one disk holds it.
+    package var notice: String?
 
     /// Makes a view.
     package init(
@@ -28,7 +32,7 @@ package struct ImageView: Codable, Hashable, Sendable {
 
 /// Asks a node to get an image from a registry.
 package struct PullRequest: Codable, Hashable, Sendable {
-    /// `HOST[:PORT]/PATH[:TAG][@DIGEST]`.
+    /// `[HOST[:PORT]/]PATH[:TAG][@DIGEST]`.
     package var reference: String
     /// The name that it gets; the reference's own when absent.
     package var name: String?
@@ -51,6 +55,46 @@ package struct PullRequest: Codable, Hashable, Sendable {
         self.name = name
         self.credentials = credentials
         self.authority = authority
+    }
+}
+
+/// Whether the cluster has an image of some name, and where a pull would get it.
+package struct ImageLookup: Codable, Hashable, Sendable {
+    /// The image that the name means in the cluster; absent when it means none.
+    package var digest: String?
+    /// The registry that the node would ask, `HOST[:PORT]`: the one to send credentials for.
+    package var registry: String
+
+    /// Makes a reply.
+    package init(digest: String?, registry: String) {
+        self.digest = digest
+        self.registry = registry
+    }
+}
+
+/// One line of a pull's progress; the last one has `image` or `error`.
+package struct PullFrame: Codable, Hashable, Sendable {
+    /// How much of the image is on the node, in bytes.
+    package var bytes: UInt64?
+    /// How large the image is, in bytes, where the registry says so.
+    package var total: UInt64?
+    /// A message for people, such as a retry.
+    package var notice: String?
+    /// The image, once the pull has succeeded.
+    package var image: ImageView?
+    /// Why the pull has failed.
+    package var error: ErrorBody.Content?
+
+    /// Makes a frame.
+    package init(
+        bytes: UInt64? = nil, total: UInt64? = nil, notice: String? = nil, image: ImageView? = nil,
+        error: ErrorBody.Content? = nil
+    ) {
+        self.bytes = bytes
+        self.total = total
+        self.notice = notice
+        self.image = image
+        self.error = error
     }
 }
 

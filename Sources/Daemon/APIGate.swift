@@ -101,7 +101,7 @@ struct APIGate: RouterMiddleware {
         }
     }
 
-    private static func word(for code: Refusal.Code) -> String {
+    static func word(for code: Refusal.Code) -> String {
         switch code {
         case .notFound: "not_found"
         case .badToken: "bad_token"

@@ -17,6 +17,9 @@ extension APIServer {
         APIRoute(.delete, APIPaths.images, .admin) { server, request, _ in
             try await server.removeName(request)
         },
+        APIRoute(.get, APIPaths.images + "/lookup", .read) { server, request, _ in
+            try await server.lookUpImage(request)
+        },
         APIRoute(.post, APIPaths.images + "/pull", .submit) { server, request, _ in
             try await server.pullImage(request)
         },
@@ -43,6 +46,15 @@ extension APIServer {
             })
     }
 
+    private func lookUpImage(_ request: Request) async throws -> Response {
+        let name = try name(in: request)
+        let digest = try await driver.read { $0.image(named: name)?.digest }
+        return try json(
+            ImageLookup(
+                digest: digest?.description,
+                registry: RegistryHost(of: name, default: defaultRegistry).description))
+    }
+
     private func name(in request: Request) throws -> ImageName {
         let text = request.uri.queryParameters.get("name") ?? ""
         return try APIServer.name(text)
@@ -60,7 +72,7 @@ extension APIServer {
     private func removeName(_ request: Request) async throws -> Response {
         let name = try name(in: request)
         _ = try await ask(.nameImage(name, nil, sizeBytes: 0))
-        try await imageWork { try await $0.forget(name) }
+        for spelling in name.spellings { try await imageWork { try await $0.forget(spelling) } }
         return try json([String: String](), status: .accepted)
     }
 
@@ -68,6 +80,7 @@ extension APIServer {
 
     private func importImage(_ request: Request) async throws -> Response {
         let name = try name(in: request)
+        guard name.digest == nil else { throw APIServer.digestIsNoName }
         let store = driver.images.store
         let pieces = request.body.map { Array($0.readableBytesView) }
         let image = try await imageWork { _ in
@@ -77,42 +90,62 @@ extension APIServer {
                 try await store.import(path, as: name)
             }
         }
-        return try await announce(image, as: name)
+        return try json(try await announce(image, as: name), status: .created)
     }
+
+    /// `NAME@DIGEST` must mean what the registry has under that digest, and nothing else.
+    private static let digestIsNoName = InvalidInput(
+        "name: a digest cannot be given to an image; write NAME or NAME:TAG")
 
     private func pullImage(_ request: Request) async throws -> Response {
         let body: PullRequest = try await decode(request)
         guard let reference = RegistryReference(body.reference) else {
             throw InvalidInput(
                 "reference: \(body.reference) names no image in a registry; write "
-                    + "HOST[:PORT]/PATH[:TAG][@DIGEST]")
+                    + "[HOST[:PORT]/]PATH[:TAG][@DIGEST]")
         }
         let name = try body.name.map(APIServer.name) ?? reference.name
+        guard name.digest == nil || name.digest == reference.name.digest else {
+            throw APIServer.digestIsNoName
+        }
         var access = RegistryAccess()
         access.credentials = body.credentials
         access.authority = body.authority
-        let registry = access
-        let image = try await imageWork { work in
-            try await work.desk.store.pull(reference, access: registry, as: name)
+        access.defaultRegistry = defaultRegistry
+        let pull = { @Sendable [access] (monitor: PullMonitor) async throws -> ImageView in
+            let image = try await imageWork { work in
+                try await work.desk.store.pull(
+                    reference, access: access, as: name, monitor: monitor)
+            }
+            return try await announce(image, as: name)
         }
-        return try await announce(image, as: name)
+        guard request.headers[.accept]?.contains(APIPaths.frames) == true else {
+            return try json(try await pull(PullMonitor()), status: .created)
+        }
+        return PullStream(pull: pull).response
     }
 
-    /// Tells the cluster, once all of the image is on this node's disk.
-    private func announce(_ image: ImageDigest, as name: ImageName) async throws -> Response {
+    /// Tells the cluster, once all of the image is on this node's disk, and waits for a second copy.
+    private func announce(_ image: ImageDigest, as name: ImageName) async throws -> ImageView {
         // Until then nobody but this request needs it.
         try await imageWork { try await $0.desk.store.hold(image) }
         defer { driver.images.store.letGo(image) }
         let here = try await imageWork { try await $0.desk.store.list() }
         let sizeBytes = here.first { $0.digest == image }?.sizeBytes ?? 0
         _ = try await ask(.nameImage(name, image, sizeBytes: sizeBytes))
-        let entry = try await driver.read { node in
-            node.imageNames.first { $0.name == name }?.entry
+        let entry = try await driver.read { $0.image(named: name) }
+        guard let entry, let digest = entry.digest,
+            case .imageCopies(let copies) = try await ask(.copyImage(name))
+        else { throw Refusal(.conflict, "the name \(name) was taken away meanwhile") }
+        let wanted = try await driver.read { node in
+            min(2, node.nodes(at: NodeDriver.now).count { ![.left, .evicted].contains($0.state) })
         }
-        guard let entry, let digest = entry.digest else {
-            throw Refusal(.conflict, "the name \(name) was taken away meanwhile")
+        var view = ImageView(name, digest, entry, isHere: true)
+        view.copies = copies
+        if copies < wanted {
+            view.notice = "only \(copies) of \(wanted) disks are known to hold the image so far"
         }
-        return try json(ImageView(name, digest, entry, isHere: true), status: .created)
+        return view
     }
 
     /// Works on the store; its errors become the API's.

@@ -12,11 +12,14 @@ import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NodeIO
+import Runner
 
 /// The HTTP API of one node, on the local socket and, when asked for, over TCP.
 struct APIServer: Sendable {
     let driver: NodeDriver
     let tokens: APITokenDesk
+    /// The registry for short image names.
+    let defaultRegistry: RegistryHost
     /// How requests to this server come in.
     var door = APIDoor.socket
     /// What who asks may do; `nil` where anybody may ask.

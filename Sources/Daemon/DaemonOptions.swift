@@ -67,6 +67,8 @@ struct DaemonOptions: ParsableArguments {
     var logMax: String?
     @Option(help: "How much images take on this node's disk, such as 20G (default).")
     var imageMax: String?
+    @Option(help: "Registry for short image names, HOST[:PORT] (default: docker.io).")
+    var defaultRegistry: String?
     @Option(help: "trace, debug, info (default), warning or error.") var logLevel: String?
     @Flag(help: "Run no tasks; needs no container runtime.") var noTasks = false
 
@@ -97,7 +99,7 @@ struct DaemonOptions: ParsableArguments {
             ("allow-host-network", [allowHostNetwork ? "true" : nil]),
             ("runtime", [runtime]), ("retain", [retain]),
             ("log-max", [logMax]), ("image-max", [imageMax]), ("log-level", [logLevel]),
-            ("no-tasks", [noTasks ? "true" : nil]),
+            ("default-registry", [defaultRegistry]), ("no-tasks", [noTasks ? "true" : nil]),
         ]
         var given: [String: [String]] = [:]
         for (option, entries) in options {

@@ -33,6 +33,8 @@ struct DaemonSettings {
     var logSizeBytesMax: UInt64
     /// How much images take on disk, in bytes.
     var imageSizeBytesMax: UInt64
+    /// The registry for image names that have none, or `docker.io`.
+    var defaultRegistry: RegistryHost
     var logLevel: Logger.Level
     var takesTasks: Bool
     /// Where `join` finds its token.
@@ -42,7 +44,7 @@ struct DaemonSettings {
         "data-dir", "name", "bind", "advertise", "api", "rootfs", "cpus", "memory", "label",
         "profile", "allow-volume", "runtime", "retain", "log-level", "log-max", "no-tasks", "token",
         "allow-cap", "allow-host-network", "image-max", "steal-policy", "api-cert", "api-key",
-        "api-insecure-loopback", "token-file",
+        "api-insecure-loopback", "token-file", "default-registry",
     ]
 
     /// Options that may be given several times; in a variable they are parted by commas.
@@ -128,6 +130,7 @@ struct DaemonSettings {
             throw StartFailure(
                 "--image-max: images have \(ImageUpkeep.limitBytesMin >> 20) MiB at least")
         }
+        defaultRegistry = try last("default-registry").map(DaemonSettings.registry) ?? .dockerHub
         capacity = try DaemonSettings.capacity(cpus: last("cpus"), memory: last("memory"))
     }
 
@@ -203,6 +206,15 @@ struct DaemonSettings {
             isDirectory.boolValue
         else { throw StartFailure("--rootfs \(path): there is no such directory") }
         return path
+    }
+
+    private static func registry(_ text: String) throws -> RegistryHost {
+        guard let host = RegistryHost(text) else {
+            throw StartFailure(
+                "--default-registry \(text): write HOST[:PORT] without a scheme or a path, such as "
+                    + "registry.example:5000; a host without a dot needs its port")
+        }
+        return host
     }
 
     private static func retention(_ text: String) throws -> Duration {

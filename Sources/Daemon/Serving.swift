@@ -74,7 +74,8 @@ struct Serving: Sendable {
     private func open(
         _ doors: Doors, _ logger: Logger, in group: inout ThrowingTaskGroup<Void, any Error>
     ) {
-        var server = APIServer(driver: driver, tokens: tokens)
+        var server = APIServer(
+            driver: driver, tokens: tokens, defaultRegistry: settings.defaultRegistry)
         if let api = settings.api, let certificate {
             let address = PeerAddress(
                 ip: api.isWildcard ? advertise.ip : api.ip, port: api.port)

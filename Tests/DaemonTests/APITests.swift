@@ -411,7 +411,7 @@ import Testing
         return try #require(try JSONSerialization.jsonObject(with: data) as? [String: Any])
     }
 
-    private func schema(_ name: String) throws -> Set<String> {
+    func schema(_ name: String) throws -> Set<String> {
         let components = try #require(try document()["components"] as? [String: Any])
         let schemas = try #require(components["schemas"] as? [String: Any])
         let schema = try #require(schemas[name] as? [String: Any])
@@ -463,9 +463,6 @@ import Testing
                     stream: "stdout", time: "t", data: Data(), cursor: "c", end: task, notice: "n",
                     hasGap: true, isNewAttempt: true, isPast: true))
                 == schema("LogFrame"))
-        let image = ImageView(
-            name: "n", digest: "d", size: 1, node: "i", named: "t", present: true)
-        #expect(try keys(image) == schema("Image"))
         #expect(try keys(PruneReply(removed: [], bytes: 1)) == schema("Pruned"))
         let pull = PullRequest(reference: "r", name: "n", credentials: "c", authority: "a")
         #expect(try keys(pull) == schema("Pull"))

@@ -64,8 +64,12 @@ struct TestAPI: Sendable {
             let (ports, opened) = AsyncStream<Int>.makeStream()
             let tokens = try APITokenDesk(dataDirectory: folder)
             let door = isSecure ? APIDoor.tls(try certificate(in: folder)) : .openLoopback
+            // A closed port: no test may reach for a public registry.
+            guard let registry = RegistryHost("127.0.0.1:1") else { throw CancellationError() }
+            let server = APIServer(
+                driver: driver, tokens: tokens, defaultRegistry: registry, door: door)
             group.addTask {
-                try await APIServer(driver: driver, tokens: tokens, door: door).run(
+                try await server.run(
                     on: .hostname("127.0.0.1", port: 0), logger: logger
                 ) { port in
                     if let port { opened.yield(port) }

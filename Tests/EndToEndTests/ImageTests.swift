@@ -125,6 +125,9 @@ struct ImageTests {
         Row("image rm nothing", 1, "no image of the name nothing:latest"),
         Row("run --image nothing true", 125, "image import"),
         Row("run --image a:b:c true", 125, "a:b:c is no name of an image"),
+        Row("run --pull never --image nothing true", 125, "image pull nothing"),
+        Row("run --pull always true", 125, "--pull needs an image"),
+        Row("run --pull often --image box true", 125, "missing"),
         Row("run --entrypoint x true", 125, "entrypoint"),
         Row("run --rootfs / --image box true", 125, "image"),
     ]

@@ -31,19 +31,21 @@ struct ImageTree {
     }
 
     /// Packs the tree into an OCI layout whose configuration says this of the process.
-    func layout(at folder: URL, process: String) async throws {
+    ///
+    /// `change` may alter the layer's bytes before they are described.
+    func layout(at folder: URL, process: String, change: (Data) -> Data = { $0 }) async throws {
         let blobs = folder.appendingPathComponent("blobs/sha256")
         try FileManager.default.createDirectory(at: blobs, withIntermediateDirectories: true)
         let tarball = folder.appendingPathComponent("layer.tar")
         let tar = try await Program.run(
-            "/usr/bin/tar", ["-C", self.folder.path, "-cf", tarball.path, "."])
+            "/usr/bin/tar", ["-C", self.folder.path, "--sort=name", "-cf", tarball.path, "."])
         guard tar.code == 0 else { throw NeverHappened(description: tar.errors) }
         func blob(_ content: Data) throws -> String {
             let digest = ImageDigest(of: Array(content))
             try content.write(to: blobs.appendingPathComponent(digest.hex))
             return #""digest":"\#(digest)","size":\#(content.count)"#
         }
-        let content = try Data(contentsOf: tarball)
+        let content = change(try Data(contentsOf: tarball))
         try FileManager.default.removeItem(at: tarball)
         let layer = try blob(content)
         #if arch(arm64)

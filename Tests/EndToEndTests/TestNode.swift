@@ -36,6 +36,8 @@ actor TestNode {
             entrance + (user?.entrance ?? []) + [Program.path("daemon").string] + command + [
                 "--name", name, "--data-dir", dataDirectory.path, "--bind", address,
                 "--profile", "local", "--cpus", "2", "--memory", "2G",
+                // A closed port: no test may reach for a public registry.
+                "--default-registry", "127.0.0.1:1",
             ] + options
         let (ready, announce) = AsyncThrowingStream<pid_t, any Error>.makeStream()
         let logPath = FilePath(dataDirectory.path + ".log")
@@ -123,9 +125,13 @@ actor TestNode {
         try await client(arguments)
     }
 
-    /// Where this node's client finds it.
+    /// Where this node's client finds it, and no credentials of whoever runs the tests.
     nonisolated var environment: [String: String] {
-        ["MAGPIE_NODE": "unix:\(dataDirectory.path)/api.sock"]
+        [
+            "MAGPIE_NODE": "unix:\(dataDirectory.path)/api.sock",
+            "DOCKER_CONFIG": "\(dataDirectory.path).docker",
+            "REGISTRY_AUTH_FILE": "\(dataDirectory.path).auth.json",
+        ]
     }
 
     /// Runs the client against this node.
