@@ -14,7 +14,7 @@ struct DaemonOptions: ParsableArguments {
             ~/.local/share/magpie).
             """)
     var dataDir: String?
-    @Option(help: "A file of 'option = value' lines.") var config: String?
+    @Option(help: "A file of 'option = value' lines; may be repeated.") var config: [String] = []
     @Option(help: "The node's name (default: the host's).") var name: String?
     @Option(help: "Where to listen for other nodes, UDP and TCP (default: 0.0.0.0:7946).")
     var bind: String?
@@ -88,7 +88,7 @@ struct DaemonOptions: ParsableArguments {
     /// What was given, by the option's name.
     var given: [String: [String]] {
         let options: [(String, [String?])] = [
-            ("config", [config]), ("data-dir", [dataDir]), ("name", [name]), ("bind", [bind]),
+            ("config", config), ("data-dir", [dataDir]), ("name", [name]), ("bind", [bind]),
             ("advertise", [advertise]), ("api", [api]), ("api-cert", [apiCert]),
             ("api-key", [apiKey]),
             ("api-insecure-loopback", [apiInsecureLoopback ? "true" : nil]), ("rootfs", [rootfs]),

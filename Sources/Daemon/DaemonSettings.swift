@@ -58,7 +58,7 @@ struct DaemonSettings {
 
     /// Takes what was given on the command line, else what the environment says, else the file.
     init(given: [String: [String]]) throws {
-        var values = try DaemonSettings.file(given["config"]?.last)
+        var values = try DaemonSettings.files(given["config"] ?? [])
         let variables = DaemonSettings.environment(ProcessInfo.processInfo.environment)
         for higher in [variables, given] {
             if JoinTokenSource.options.contains(where: { higher[$0] != nil }) {
@@ -93,7 +93,7 @@ struct DaemonSettings {
         policy = try DaemonSettings.policy(
             last("steal-policy") ?? StealPolicy.all[0].name, for: profile)
         volumesAllowed = values["allow-volume"] ?? []
-        for directory in volumesAllowed where !directory.hasPrefix("/") {
+        for directory in volumesAllowed where !directory.isAbsolutePath {
             throw StartFailure("--allow-volume \(directory): write an absolute path")
         }
         capabilitiesAllowed = try (values["allow-cap"] ?? []).map { text in
@@ -140,7 +140,7 @@ struct DaemonSettings {
     static let labelsSizeBytesMax = 320
 
     private static func labels(_ wanted: [String]) throws -> [String] {
-        for label in wanted where !label.dropFirst().contains("=") || isUnprintable(label) {
+        for label in wanted where !label.isAssignment || isUnprintable(label) {
             throw StartFailure("--label \(label): write KEY=VALUE, without blanks")
         }
         let labels = Set(wanted).sorted()
@@ -198,7 +198,7 @@ struct DaemonSettings {
     }
 
     private static func rootfs(_ path: String) throws -> String {
-        guard path.hasPrefix("/") else {
+        guard path.isAbsolutePath else {
             throw StartFailure("--rootfs \(path): write an absolute path")
         }
         var isDirectory: ObjCBool = false
@@ -246,8 +246,8 @@ struct DaemonSettings {
     private static func capacity(cpus: String?, memory: String?) throws -> Resources {
         var cores = Double(ProcessInfo.processInfo.activeProcessorCount)
         if let cpus {
-            guard let number = Double(cpus), number >= 0.001, number <= 4_096 else {
-                throw StartFailure("--cpus \(cpus): write a count of cores, such as 4 or 0.5")
+            guard let number = try? Quantities.cpus(cpus), number >= 0.001, number <= 4_096 else {
+                throw StartFailure("--cpus \(cpus): write a count of cores, such as 4, 0.5 or 500m")
             }
             cores = number
         }
@@ -260,7 +260,7 @@ struct DaemonSettings {
                         + "nothing there is --no-tasks")
             }
         }
-        return Resources(cpuMillis: UInt32(cores * 1_000), memoryBytes: bytes)
+        return Resources(cpuMillis: UInt32((cores * 1_000).rounded()), memoryBytes: bytes)
     }
 
     /// Names the option whose value could not be read.
