@@ -5,6 +5,7 @@ import Glibc
 import Model
 import NIOCore
 import NIOHTTP1
+import Secrets
 
 /// `client image`: the images of the cluster.
 struct ImageCommand: AsyncParsableCommand {
@@ -50,7 +51,7 @@ struct ImageListCommand: AsyncParsableCommand {
             table.rows.append(
                 [
                     image.name, isWide ? digest : String(digest.prefix(12)), size(image.size),
-                    image.present ? "yes" : "no", String(image.named.dropLast(5)),
+                    image.present ? "yes" : "no", ClockZone.local.text(image.named),
                 ] + (isWide ? [image.node] : []))
         }
         return table
@@ -110,10 +111,11 @@ struct ImagePullCommand: AsyncParsableCommand {
 
     private func text(of path: String?) throws -> String? {
         guard let path else { return nil }
-        guard let text = try? String(contentsOfFile: path, encoding: .utf8) else {
-            throw InvalidInput("image pull: the file \(path) can't be read")
+        do {
+            return TextFile.trimmed(try TextFile(path: path).normalizedText)
+        } catch {
+            throw InvalidInput("image pull: the file \(path) \(error)")
         }
-        return text.trimmingCharacters(in: .whitespacesAndNewlines)
     }
 }
 
