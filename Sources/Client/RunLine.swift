@@ -88,12 +88,13 @@ struct RunLine {
 
     /// A word in quotes if a shell would read anything into it.
     static func quoted(_ word: String) -> String {
+        if let escaped = TerminalText.dollarQuoted(word) { return escaped }
         let isPlain = word.utf8.allSatisfy { byte in
             (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte)
                 || (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 32)
                 || "-_./:=,+@%".utf8.contains(byte)
         }
         guard !isPlain || word.isEmpty else { return word }
-        return "'\(word.replacing("'", with: #"'\''"#))'"
+        return "'\(word.fields(separatedBy: "'").joined(separator: #"'\''"#))'"
     }
 }

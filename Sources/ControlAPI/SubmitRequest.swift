@@ -149,17 +149,17 @@ package struct SpecView: Codable, Hashable, Sendable {
         var spec = TaskSpec(command: command)
         try readNames(into: &spec)
         spec.environment = environment ?? []
-        for setting in spec.environment where !setting.dropFirst().contains("=") {
+        for setting in spec.environment where !setting.isAssignment {
             throw InvalidInput(field: "environment", "\(setting) is not KEY=VALUE")
         }
         if let workdir {
-            guard workdir.hasPrefix("/") else {
+            guard workdir.isAbsolutePath else {
                 throw InvalidInput(field: "workdir", "\(workdir) is not an absolute path")
             }
             spec.workingDirectory = workdir
         }
         if let rootfs {
-            guard rootfs.hasPrefix("/") else {
+            guard rootfs.isAbsolutePath else {
                 throw InvalidInput(field: "rootfs", "\(rootfs) is not an absolute path")
             }
             spec.rootfs = .directory(rootfs)
@@ -194,7 +194,7 @@ package struct SpecView: Codable, Hashable, Sendable {
         case let other?:
             throw InvalidInput(field: "on_partition", "\(other) is neither rerun nor wait")
         }
-        for constraint in constraints ?? [] where !constraint.dropFirst().contains("=") {
+        for constraint in constraints ?? [] where !constraint.isAssignment {
             throw InvalidInput(field: "constraints", "\(constraint) is not LABEL=VALUE")
         }
         spec.constraints = constraints ?? []
