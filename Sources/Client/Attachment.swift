@@ -244,7 +244,11 @@ struct Attachment {
 
     /// What has become of a task that is not complete; `nil` when that needs no words.
     static func words(on task: TaskView) -> String? {
-        if task.outOfMemory { return "ran out of memory; ask for more with --memory" }
+        if task.outOfMemory {
+            // The node gives details when it was the shared memory that ran out.
+            return task.reason.hasPrefix("out of memory: ")
+                ? "ran \(task.reason)" : "ran out of memory; ask for more with --memory"
+        }
         let isPassive = ["canceled", "lost"].contains(task.state)
         let end = isPassive ? "was \(task.state)" : task.state
         guard !task.reason.isEmpty, task.state != "complete" else { return isPassive ? end : nil }

@@ -73,10 +73,12 @@ struct StatsCommand: AsyncParsableCommand {
                     "PIDS",
                 ])
             for task in stats {
+                let isShared = task.unnamedLimits?.contains("memory") == true
                 table.rows.append([
                     task.id, task.node ?? "-", UsageText.seconds(task.usage.cpuSeconds),
                     StatsCommand.share(of: task, &marks), UsageText.bytes(task.memory),
-                    UsageText.bytes(task.memoryLimit), UsageText.bytes(task.usage.memoryPeak),
+                    isShared ? "shared" : UsageText.bytes(task.memoryLimit),
+                    UsageText.bytes(task.usage.memoryPeak),
                     UsageText.bytes(task.usage.read), UsageText.bytes(task.usage.written),
                     "\(task.pids)",
                 ])

@@ -46,6 +46,9 @@ extension Node {
         if let favored = stealer.favored {
             return "it keeps its room for the task \(favored), which has waited for longer"
         }
+        if stealer.isBlockedByOveruse(record.spec.resources) {
+            return "it has no room: its running tasks use more than they reserve"
+        }
         return stealer.hasRoom(for: record.spec.resources)
             ? "it may take the task at any moment" : causeOfNoRoom
     }

@@ -40,22 +40,26 @@ package struct StatsView: Codable, Hashable, Sendable {
     package var memoryLimit: UInt64
     /// Cores that it may use.
     package var cpus: Double
+    /// The limits that the user did not name; `memoryLimit` and `cpus` are reservations then.
+    package var unnamedLimits: [String]?
     /// How many processes and threads there are.
     package var pids: UInt32
 
     enum CodingKeys: String, CodingKey {
         case id, node, usage, memory, cpus, pids
         case memoryLimit = "memory_limit"
+        case unnamedLimits = "unnamed_limits"
     }
 
     /// Makes a view.
-    package init(id: String, node: String?, sample: UsageSample, limits: Resources) {
+    package init(id: String, node: String?, sample: UsageSample, spec: TaskSpec) {
         self.id = id
         self.node = node
         usage = UsageView(sample.usage)
         memory = sample.memoryBytes
-        memoryLimit = limits.memoryBytes
-        cpus = Double(limits.cpuMillis) / 1_000
+        memoryLimit = spec.resources.memoryBytes
+        cpus = Double(spec.resources.cpuMillis) / 1_000
+        unnamedLimits = spec.unnamedLimits.fields
         pids = sample.processCount
     }
 }

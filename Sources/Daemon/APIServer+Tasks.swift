@@ -144,6 +144,6 @@ extension APIServer {
         else { throw Refusal(.notFound, "there is no task \(fragment)") }
         return try json(
             StatsView(
-                id: "\(id)", node: task.nodeName, sample: sample, limits: task.spec.resources))
+                id: "\(id)", node: task.nodeName, sample: sample, spec: task.spec))
     }
 }
