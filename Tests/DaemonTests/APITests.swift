@@ -452,7 +452,8 @@ import Testing
             usage: ResourceUsage(
                 cpuMicroseconds: 1, memoryPeakBytes: 1, readBytes: 1, writtenBytes: 1),
             memoryBytes: 1, processCount: 1)
-        let stats = StatsView(id: "i", node: "n", sample: sample, limits: .defaultRequest)
+        let uncapped = try SpecView(command: ["x"]).spec()
+        let stats = StatsView(id: "i", node: "n", sample: sample, spec: uncapped)
         #expect(try keys(stats) == schema("Stats"))
         #expect(try keys(stats.usage) == schema("Usage"))
         #expect(try keys(WhyView(node: "n", reason: "r")) == schema("Verdict"))

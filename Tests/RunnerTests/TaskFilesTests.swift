@@ -96,6 +96,14 @@ struct TaskFilesTests {
         }
     }
 
+    @Test func `a value may begin with a combining mark`() throws {
+        var wishes = ProcessWishes(command: ["x"])
+        wishes.environment = ["A=1", "A=\u{301}2"]
+        let image = try ProcessDefaults(ImageConfiguration(), wishes).environment
+        #expect(image.suffix(1) == ["A=\u{301}2"])
+        #expect(BundleWriter.merge(["A=1"], ["A=\u{301}2"]) == ["A=\u{301}2"])
+    }
+
     static let runtimes = ["crun", "runc"].compactMap { try? Programs.find($0, package: $0) }
 
     @Test(arguments: runtimes)

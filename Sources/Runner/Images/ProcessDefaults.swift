@@ -92,12 +92,12 @@ package struct ProcessDefaults: Hashable, Sendable {
     }
 
     private static func environment(_ image: [String], _ task: [String]) -> [String] {
-        var order: [Substring] = []
-        var values: [Substring: String] = [:]
+        var order: [[UInt8]] = []
+        var values: [[UInt8]: String] = [:]
         for setting in ["PATH=\(path)"] + image + task {
-            let key = setting.prefix { $0 != "=" }
+            let key = Array(setting.utf8.prefix { $0 != UInt8(ascii: "=") })
             guard !key.isEmpty else { continue }
-            if key.endIndex == setting.endIndex {
+            if key.count == setting.utf8.count {
                 values[key] = nil
                 order.removeAll { $0 == key }
             } else {
