@@ -109,10 +109,21 @@ extension ImageStore {
             return try importLayout(at: layout, as: name, in: work, isOurs: true)
         case .dockerArchive:
             let position = try ImageChoice.position(inSaved: scan.savedManifest, of: name)
+            if compression == .gzip { try decompressInPlace(copy, subject: path) }
             let skopeo = try Skopeo(tools, in: work, subject: path, limits: limits)
             try skopeo.copy(from: "docker-archive:\(ImageStore.archiveCopy):@\(position)")
             return try importLayout(at: skopeo.layout, as: name, in: work, isOurs: true)
         }
+    }
+
+    /// Takes gzip off a file: skopeo 1.9 fails to read some compressed archives.
+    private func decompressInPlace(_ path: String, subject: String) throws(ImageError) {
+        let plain = "\(path).plain"
+        let sink = try Files.create(plain)
+        defer { close(sink) }
+        _ = try decompressed(path, .gzip, subject: subject, copyingTo: sink)
+            .finish(sizeBytesMax: limits.unpackedSizeBytesMax)
+        guard rename(plain, path) == 0 else { throw .system("rename", plain) }
     }
 
     func compression(of path: String) throws(ImageError) -> Compression {
