@@ -1,4 +1,5 @@
 import ArgumentParser
+import AsyncHTTPClient
 import ControlAPI
 import Model
 import NIOCore

@@ -7,7 +7,7 @@ import Testing
 
 /// Stored credentials, and pulls through a node of the previous version.
 @Suite struct ImagePullTests {
-    private struct Home: ~Copyable {
+    private final class Home {
         let path = FileManager.default.temporaryDirectory.path + "/magpie-home-\(UUID())"
 
         deinit { try? FileManager.default.removeItem(atPath: path) }

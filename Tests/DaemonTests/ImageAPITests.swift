@@ -1,5 +1,8 @@
+import ArgumentParser
 import ControlAPI
 import Foundation
+import NIOHTTP1
+import NodeIO
 import Runner
 import Testing
 
