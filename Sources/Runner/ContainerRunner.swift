@@ -206,7 +206,9 @@ package final class ContainerRunner: @unchecked Sendable {
     func queue(of id: ContainerID) -> DispatchQueue {
         lock.withLock {
             if let entry = entries[id] { return entry.queue }
-            let queue = DispatchQueue(label: "magpie.container", target: pool)
+            // Not on `pool`, which adds one thread a second: a serial queue gets its own at once,
+            // so a container that waits for its image holds up no other.
+            let queue = DispatchQueue(label: "magpie.container")
             entries[id] = Entry(queue: queue)
             return queue
         }

@@ -16,6 +16,7 @@ package enum RunnerDecoders {
         },
         ByteDecoder("Runner.ImageIndex", .unwritten) { bytes in
             _ = try? ImageIndex(bytes, limits: ImageLimits()).choose(tag: "latest")
+            _ = ImageName("x").flatMap { try? ImageChoice.position(inSaved: bytes, of: $0) }
             return []
         },
         ByteDecoder("Runner.ImageManifest", .unwritten) { bytes in
