@@ -107,9 +107,7 @@ extension Node {
         case .declined(let reason):
             markEnded(id)
             emit(.container(id, .remove))
-            // As for a task whose container was never asked for: the node goes on taking others.
-            holding.isBeingMade = false
-            vanished(holding, reason: reason, at: now, emit: emit)
+            vanished(holding, reason: reason, pausesNode: false, at: now, emit: emit)
         }
     }
 
@@ -209,7 +207,8 @@ extension Node {
                 + "disk of its node may hang"
             emit(.observe(.notice(.warning, "task \(id.task): \(reason)")))
         }
-        vanished(holding, reason: reason, at: now, emit: emit)
+        // The task's own image or volume may be to blame, so other tasks go on.
+        vanished(holding, reason: reason, pausesNode: false, at: now, emit: emit)
     }
 
     /// How long a container may take to be made, with its image unpacked and others before it.
@@ -371,7 +370,8 @@ extension Node {
 
     /// The exit status is lost: nobody knows how the attempt ended.
     private mutating func vanished(
-        _ holding: Holding, reason: String, at now: Instant, emit: (NodeEffect) -> Void
+        _ holding: Holding, reason: String, pausesNode: Bool = true, at now: Instant,
+        emit: (NodeEffect) -> Void
     ) {
         switch holding.endCause {
         case .forfeited:
@@ -380,7 +380,8 @@ extension Node {
             // It never ran, but may elsewhere; not here at once, though.
             let rest = restUnmade(holding)
             if holding.isBeingMade {
-                couldNotMake(holding, reason: reason, resting: rest, at: now, emit: emit)
+                if pausesNode { couldNotMake(holding, reason: reason, at: now, emit: emit) }
+                leaveToOthers(holding, resting: rest, at: now)
             }
             giveBack(holding, nil, reason: reason, rest: rest, at: now, emit: emit)
         case .handedBack where holding.phase == .creating:

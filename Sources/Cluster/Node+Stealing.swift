@@ -32,13 +32,9 @@ extension Node {
         lock(.acquire(batch), at: now, emit: emit)
     }
 
-    /// The node could not make a task's container: it takes no tasks for a while, and this one not before
-    /// others have had the time to.
-    ///
-    /// It may well be the least loaded node for good, just because it makes none, and would else have the
-    /// same task again whenever that has rested.
+    /// The node could not make a task's container: it takes no tasks for a while.
     mutating func couldNotMake(
-        _ holding: Holding, reason: String, resting rest: Duration, at now: Instant,
+        _ holding: Holding, reason: String, at now: Instant,
         emit: (NodeEffect) -> Void
     ) {
         if let pause = stealer.couldNotMake(at: now) {
@@ -47,6 +43,13 @@ extension Node {
                 + "\(Int(pause.seconds)) s"
             emit(.observe(.notice(.warning, text)))
         }
+    }
+
+    /// Gives other nodes the time to take a task whose container was not made here.
+    ///
+    /// A node that makes no containers stays the least loaded one, and would otherwise get the same
+    /// task again after each backoff.
+    mutating func leaveToOthers(_ holding: Holding, resting rest: Duration, at now: Instant) {
         guard othersMayRun(holding.spec, at: now) else { return }
         holdings[holding.id]?.isLeftUntil = now + rest * 2 + Node.restMin
     }

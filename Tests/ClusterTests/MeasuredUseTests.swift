@@ -81,6 +81,15 @@ import Testing
         #expect(rig.creates(of: Self.task(1)).count == 2)
     }
 
+    @Test func `a container that hangs while it is made pauses no other task`() throws {
+        var rig = try NodeRig()
+        let made = rig.submit(Self.uncapped, id: Self.task(1))
+        try #require(made != nil)
+        rig.run(for: Node.makeTimeMax + .seconds(1))
+        #expect(rig.warnings.contains { $0.contains("not made within") })
+        #expect(!rig.warnings.contains { $0.contains("takes no tasks") })
+    }
+
     @Test func `a kill in the shared memory says so`() throws {
         var rig = try NodeRig()
         let id = try run(Self.uncapped, using: .zero, on: &rig)
