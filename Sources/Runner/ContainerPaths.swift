@@ -28,7 +28,7 @@ struct ContainerPaths: Sendable {
         sharedGroup = "\(configuration.sharedGroup)/\(id)"
     }
 
-    /// Its cgroup once it is made. The kernel is asked, so this also holds without a bundle.
+    /// Its cgroup once it is made; the kernel is asked, so this also holds without a bundle.
     var group: String { Cgroups.exists(sharedGroup) ? sharedGroup : ownGroup }
     /// The group above it, that of the node.
     var parentGroup: String { ownGroup.split(separator: "/").first.map { "/\($0)" } ?? "/" }

@@ -98,8 +98,9 @@ import Testing
         #expect(reason.hasPrefix("out of memory") && reason.contains("without --memory"))
     }
 
-    /// The claim is made to close a reported end. Before it is granted, a newer attempt turns out to
-    /// be lost, so that the task is to run again.
+    /// The claim is made to close a reported end.
+    ///
+    /// Before it is granted, a newer attempt turns out to be lost, so that the task is to run again.
     @Test(arguments: [true, false])
     func `a claim made to close a task does not run it without eligibility or room`(
         lacksLabel: Bool

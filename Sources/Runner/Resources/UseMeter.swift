@@ -17,7 +17,7 @@ final class UseMeter: @unchecked Sendable {
     /// A rate is taken over at least this long, so that a program's start-up does not count as load.
     private static let windowMin: Duration = .seconds(1)
 
-    /// A container's program starts. One of an earlier daemon is known from its first reading on.
+    /// A container's program starts; one of an earlier daemon is known from its first reading on.
     func begin(_ container: ContainerID, at now: ContinuousClock.Instant) {
         lock.withLock { previous[container] = (now, 0) }
     }

@@ -21,7 +21,7 @@ struct FileStamps {
 
     private var stamps: [(path: String, stamp: Stamp?)] = []
 
-    /// Records a path, which need not exist. Call this before the file is read.
+    /// Records a path, which need not exist; call this before the file is read.
     mutating func add(_ path: String) { stamps.append((path, Stamp(path))) }
 
     /// Whether all recorded paths are as they were.
@@ -46,7 +46,7 @@ extension Files {
         }
     }
 
-    /// The components of a path. Splits bytes, since a combining mark would merge with a slash.
+    /// The components of a path, split by bytes, since a combining mark would merge with a slash.
     static func components(_ path: String) -> [String] {
         path.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
     }

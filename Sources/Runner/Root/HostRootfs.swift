@@ -28,7 +28,7 @@ final class HostRootfs: @unchecked Sendable {
         "var", "var/tmp",
     ]
 
-    /// Package databases and caches that programs in `/usr` link to. They hold no secrets.
+    /// Package databases and caches that programs in `/usr` link to; they hold no secrets.
     private static let packageData = [
         "aspell", "ca-certificates", "dictionaries-common", "ghc", "ghostscript", "ispell", "texmf",
     ].map { "/var/lib/\($0)" }
@@ -67,7 +67,7 @@ final class HostRootfs: @unchecked Sendable {
         lock.withLock { users[container] = names }
     }
 
-    /// The container is gone. An outdated skeleton is removed when the next one is built.
+    /// The container is gone; an outdated skeleton is removed when the next one is built.
     func release(_ container: ContainerID) {
         lock.withLock { users[container] = nil }
     }
