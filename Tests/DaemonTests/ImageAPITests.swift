@@ -4,6 +4,7 @@ import Foundation
 import NIOHTTP1
 import NodeIO
 import Runner
+import Secrets
 import Testing
 
 @testable import Daemon
@@ -59,7 +60,8 @@ import Testing
         for values in [
             try DaemonOptions.parse(["--default-registry", "localhost:5000"]).given,
             DaemonSettings.environment(["MAGPIE_DEFAULT_REGISTRY": "localhost:5000"]),
-            try DaemonSettings.parse("default-registry = localhost:5000\n", path: "file"),
+            try DaemonSettings.parse(
+                TextFile(bytes: Array("default-registry = localhost:5000\n".utf8)), path: "file"),
         ] {
             #expect(try DaemonSettings(values).defaultRegistry.description == "localhost:5000")
         }
