@@ -31,7 +31,7 @@ extension Doctor {
             Finding(subject: "container", level: level, message: message)
         }
         let temporary = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
-        guard let folder = [existing(directory), temporary].lazy.compactMap(makeFolder).first else {
+        guard let folder = makeFolder(in: existing(directory)) ?? makeFolder(in: temporary) else {
             return finding(.error, "cannot make a folder in \(directory) or \(temporary)")
         }
         defer { Files.remove(folder) }

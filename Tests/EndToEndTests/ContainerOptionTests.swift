@@ -122,7 +122,8 @@ struct ContainerOptionTests {
                 #expect(view.memory > 0 && view.memory <= view.memoryLimit)
                 #expect(view.pids >= 1 && view.memoryLimit == 64 << 20 && view.cpus == 0.1)
                 let table = try await node.client("stats")
-                #expect(table.output.contains("CPU TIME") && table.output.contains("64 MiB"))
+                #expect(view.unnamedLimits == ["cpus", "memory", "pids"])
+                #expect(table.output.contains("CPU TIME") && table.output.contains("shared"))
                 #expect(try await node.client("kill", "-s", "USR2", id).code == 0)
                 // A shell hears two signals as one that come while a program of its runs.
                 output += "hello\n"

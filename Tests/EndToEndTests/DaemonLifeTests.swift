@@ -113,7 +113,7 @@ struct DaemonLifeTests {
             Row(words: "is damaged", arguments: start("rotten")),
             Row(words: "too long", arguments: start(String(repeating: "x", count: 120))),
             Row(words: "no-such-runtime", arguments: start("a", "--runtime", "no-such-runtime")),
-            Row(words: "there is no such file", arguments: start("a", "--config", "/nonexistent")),
+            Row(words: "No such file", arguments: start("a", "--config", "/nonexistent")),
             Row(
                 words: "Permission denied", arguments: start("b"),
                 before: ["/usr/bin/setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]),

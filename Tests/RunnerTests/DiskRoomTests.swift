@@ -42,7 +42,7 @@ import Testing
                 $0.runDirectory = "\(disk)/quota-\(getpid())"
             } _: { bench in
                 let hog = bench.newID()
-                let wait = "until [ -e /tmp/go ]; do sleep 0.05; done"
+                let wait = "until [ -e /dev/shm/go ]; do sleep 0.05; done"
                 let fill = "\(wait); head -c 100M /dev/zero > /home/x; exit 1"
                 try await bench.start(hog, TaskSpec(command: ["sh", "-c", fill]))
                 let program = try #require(bench.runner.program(of: bench.paths(hog)))
