@@ -64,21 +64,38 @@ import Testing
         withExtendedLifetime(folder) {}
     }
 
+    @Test(.enabled(if: geteuid() == 0, "containers need root"))
+    func `a read-only volume may hide a writable mount`() async throws {
+        try await RunnerBench.run { bench in
+            let volume = bench.folder + "/allowed"
+            try Files.makeDirectory(volume + "/inner")
+            var spec = TaskSpec(command: ["sh", "-c", "test ! -w /dev/shm -a ! -w /v/inner"])
+            spec.options.tmpfs = [TmpfsMount(target: "/v/inner")]
+            spec.volumes = ["/dev/shm", "/v"].map {
+                VolumeMount(source: volume, target: $0, isReadOnly: true)
+            }
+            _ = try await bench.output(spec)
+        }
+    }
+
+    /// Each row is one more mount: its parent's ID, its path, its options and its type.
     @Test(
         arguments: [
-            ("", nil), ("/a\\040b/disk rw - ext4", "/a b/disk"),
-            ("/a\\040b/out/disk rw - ext4", nil),
-            ("/sys/fs/cgroup/memory rw - cgroup", "/sys/fs/cgroup/memory"),
-            ("/dev rw - tmpfs", nil),
+            ("1 0:0 / /dev rw - tmpfs", nil),
+            ("2 0:0 / /a\\040b/disk rw - ext4", "/a b/disk"),
+            ("3 0:0 / /a\\040b/out/disk rw - ext4", nil),
+            ("1 0:0 / /a\\040b/hidden rw - ext4", nil),
+            ("2 0:0 / /a\\040b rw - ext4", "/a b"),
+            ("1 0:0 / /sys/fs/cgroup/memory rw - cgroup", "/sys/fs/cgroup/memory"),
         ] as [(String, String?)])
-    func `mounts below a read-only one count, unless they were asked for`(
+    func `visible mounts below a read-only one count, unless they were asked for`(
         extra: String, violation: String?
     ) {
         let lines = [
-            "/ rw - overlay", "/a\\040b ro,nosuid - ext4", "/a\\040b/out rw - ext4", extra,
+            "1 9 0:0 / / rw - overlay", "2 1 0:0 / /a\\040b ro,nosuid - ext4",
+            "3 2 0:0 / /a\\040b/out rw - ext4", "4 " + extra,
         ]
-        let check = ReadOnlyCheck(
-            mountinfo: Array(lines.map { "1 2 3:4 / \($0) x y\n" }.joined().utf8))
+        let check = ReadOnlyCheck(mountinfo: Array(lines.joined(separator: " x y\n").utf8))
         let mounts = [
             RootTree.Mount(target: ["a b"], source: "/x", isReadOnly: true),
             RootTree.Mount(target: ["a b", "out"], source: "/y", isReadOnly: false),

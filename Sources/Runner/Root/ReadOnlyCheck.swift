@@ -4,6 +4,8 @@
 /// writable.
 struct ReadOnlyCheck {
     private struct Line {
+        let id: ArraySlice<UInt8>
+        let parent: ArraySlice<UInt8>
         let point: [String]
         let isReadOnly: Bool
         let type: String
@@ -24,6 +26,7 @@ struct ReadOnlyCheck {
                 dash + 1 < fields.count
             else { return nil }
             return Line(
+                id: fields[0], parent: fields[1],
                 point: Files.components(ReadOnlyCheck.unescaped(fields[4])),
                 isReadOnly: fields[5].starts(with: "ro".utf8),
                 type: String(decoding: fields[dash + 1], as: UTF8.self))
@@ -36,7 +39,7 @@ struct ReadOnlyCheck {
         if let missing = wanted.first(where: { target in !lines.contains { $0.point == target } }) {
             return Files.path(missing)
         }
-        let writable = lines.first { line in
+        let writable = lines.filter { line in
             guard !line.isReadOnly else { return false }
             let above = mounts.filter { line.point.starts(with: $0.target) }
             guard let depth = above.map(\.target.count).max() else {
@@ -45,7 +48,20 @@ struct ReadOnlyCheck {
             }
             return above.allSatisfy { $0.target.count < depth || $0.isReadOnly }
         }
-        return writable.map { Files.path($0.point) }
+        return writable.first { !isHidden($0) }.map { Files.path($0.point) }
+    }
+
+    /// Whether another mount lies over this one, as a volume at `/dev/shm` does over the default.
+    private func isHidden(_ line: Line) -> Bool {
+        if lines.contains(where: { $0.parent == line.id && $0.point == line.point }) { return true }
+        // Upwards through its parents: a sibling at a shorter path hides it.
+        let ancestors = sequence(first: line) { child in lines.first { $0.id == child.parent } }
+        return ancestors.prefix(lines.count).contains { mount in
+            lines.contains {
+                $0.parent == mount.parent && $0.point.count < mount.point.count
+                    && mount.point.starts(with: $0.point)
+            }
+        }
     }
 
     /// The kernel writes blanks and backslashes as a backslash and three octal digits.
