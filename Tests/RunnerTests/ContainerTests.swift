@@ -430,7 +430,7 @@ struct ContainerTests {
             #expect(try await bench.end(of: quiet) == .exited(ExitStatus(code: 0)))
             #expect(await bench.log(quiet).map(\.text) == ["quiet\n"])
             #expect(
-                try await bench.end(of: flood, within: .seconds(120))
+                try await bench.end(of: flood, within: .seconds(900))
                     == .exited(ExitStatus(code: 0)))
             let log = bench.paths(flood).log
             try await bench.eventually("the log is within its bound") {

@@ -407,6 +407,9 @@ struct FaultTests {
         }
     }
 
+    /// One process: the other end of a pipe would go on allocating, and could get the shell killed too.
+    static let hog = "dd if=/dev/zero of=/dev/null bs=200M count=1"
+
     struct Hog: CustomTestStringConvertible, Sendable {
         let script: String
         let status: Model.ExitStatus
@@ -419,9 +422,9 @@ struct FaultTests {
             status: Model.ExitStatus(code: 137, wasOutOfMemory: true)),
         // A child's death is what the program failed of, as far as anybody can tell.
         Hog(
-            script: "head -c 200M /dev/zero | tail; exit 3",
+            script: "\(FaultTests.hog); exit 3",
             status: Model.ExitStatus(code: 3, wasOutOfMemory: true)),
-        Hog(script: "head -c 200M /dev/zero | tail; exit 0", status: Model.ExitStatus(code: 0)),
+        Hog(script: "\(FaultTests.hog); exit 0", status: Model.ExitStatus(code: 0)),
         Hog(script: "exit 137", status: Model.ExitStatus(code: 137)),
         Hog(script: "kill -9 $$", status: Model.ExitStatus(code: 137)),
     ])
@@ -432,7 +435,8 @@ struct FaultTests {
             var spec = TaskSpec(command: ["sh", "-c", row.script])
             spec.resources.memoryBytes = 32 << 20
             let id = bench.newID()
-            #expect(try await bench.finish(id, spec) == .exited(row.status))
+            let end = try await bench.finish(id, spec)
+            #expect(end == .exited(row.status))
             let usage = try #require(bench.usage(of: id))
             #expect(usage.memoryPeakBytes <= 32 << 20)
             try await bench.leavesNothing(id)
