@@ -343,7 +343,11 @@ struct GuardTests {
             let id = bench.newID()
             // Each subshell leaves an orphan; ps would show those that nobody reaped.
             let script = """
-                for i in 1 2 3 4 5; do (sleep 0.01 &); done; sleep 0.3
+                orphans=$(for i in 1 2 3 4 5; do (sleep 0.01 >/dev/null & echo $!); done)
+                tries=0
+                for p in $orphans; do
+                    while [ -e /proc/$p ] && [ $((tries += 1)) -lt 300 ]; do sleep 0.1; done
+                done
                 cat /proc/[0-9]*/stat | grep -c ' Z '
                 for gate in root fd mem environ; do cat /proc/1/$gate/* /proc/1/$gate; done 2>/dev/null | wc -c
                 """
