@@ -9,6 +9,7 @@ let settings: [SwiftSetting] = [
     .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
     .treatAllWarnings(as: .error),
+    .define("MUTATIONS"),
 ]
 
 func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
@@ -206,7 +207,8 @@ let package = Package(
             path: "Tests/Fuzzing", swiftSettings: settings),
         tests("FuzzTests", ["Model", "Fuzzing"], exclude: ["Corpus"]),
         tests("CRDTTests", ["CRDT", "LatticeLaws"]),
-        tests("GossipTests", ["Model", "Gossip"]),
+        tests("GossipFixtures", ["Model", "Gossip"]),
+        tests("GossipTests", ["Model", "Gossip", "GossipFixtures"]),
         tests("RaftTests", ["Model", "Raft"], exclude: ["Transcripts"]),
         tests("LockTests", ["Model", "Raft", "Lock"]),
         tests(
@@ -253,7 +255,7 @@ let package = Package(
         tests(
             "EndToEndTests",
             [
-                "Model", "Gossip", "GossipTests", "NodeIO", "ControlAPI", "Runner",
+                "Model", "Gossip", "GossipFixtures", "NodeIO", "ControlAPI", "Runner",
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "Subprocess", package: "swift-subprocess"),
                 .product(name: "SystemPackage", package: "swift-system"),

@@ -121,7 +121,7 @@ extension Node {
         // What is to end needs no row.
         if let cause = holding.endCause { return kill(holding.id, because: cause, emit: emit) }
         guard !table.isStoring(task) || table.isRefused(task) else { return }
-        guard isLeaseHeld(at: now) || configuration.mutation == .startsUnchecked else {
+        guard isLeaseHeld(at: now) || configuration.mutation.isOn(.startsUnchecked) else {
             // Nothing has run: without a lease the claim is lost, or goes back.
             let cause: EndCause = holding.isLeaseBound ? .forfeited : .handedBack
             holdings[holding.id]?.endCause = cause

@@ -23,7 +23,7 @@ extension Node {
 
     /// Counts each running task at the larger of its reservation and its measured use.
     mutating func containersMeasured(_ uses: [MeasuredUse]) {
-        guard configuration.mutation != .ignoresMeasuredUse else { return }
+        guard !configuration.mutation.isOn(.ignoresMeasuredUse) else { return }
         stealer.setOveruse(
             uses.compactMap { use in
                 guard let holding = holdings[use.container], holding.phase != .ended else {

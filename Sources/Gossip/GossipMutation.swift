@@ -1,5 +1,7 @@
+import Model
+
 /// Known bugs of other implementations of membership, to be put back by tests: each must be caught.
-package enum GossipMutation: String, Hashable, Sendable, CaseIterable {
+package enum GossipMutation: String, MutationSwitch {
     /// Who was seen dead once stays dead, whatever it says: after a mass restart live nodes are seen
     /// dead (memberlist#311).
     case leavesDeadForGood

@@ -208,7 +208,7 @@ struct KeyRing: Sendable {
 
     /// Whether a node is shut out for good.
     func isEvicted(_ node: NodeID) -> Bool {
-        evictions[node] != nil && mutation != .hearsEvicted
+        evictions[node] != nil && !mutation.isOn(.hearsEvicted)
     }
 
     /// What has shut a node out.

@@ -115,7 +115,7 @@ extension Membership {
         guard isTokenKnown(to: request, in: ring) else { throw .badToken }
         if request.invitation.inviter == id {
             try checkOwnToken(request.invitation, in: ring)
-        } else if configuration.mutation != .admitsByAnyToken {
+        } else if !configuration.mutation.isOn(.admitsByAnyToken) {
             try passOn(request, packet, emit: emit)
             // So that it knows whose silence keeps it out.
             throw .inviterAsked

@@ -93,7 +93,7 @@ extension Membership {
         }
         guard
             voters.contains(certificate.signer)
-                || configuration.mutation == .believesAnyAmendment
+                || configuration.mutation.isOn(.believesAnyAmendment)
                 || isEndOfNewcomer(certificate),
             ring[certificate.signer] != nil
         else { return true }

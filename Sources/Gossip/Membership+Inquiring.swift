@@ -14,7 +14,7 @@ extension Membership {
 
     /// The life of a member that is known here, at first hand or else by its word.
     func incumbent(of node: NodeID) -> Incumbent? {
-        guard configuration.mutation != .believesNewest, table[node]?.state != .left else {
+        guard !configuration.mutation.isOn(.believesNewest), table[node]?.state != .left else {
             return nil
         }
         let alive = table[node]?.alive
@@ -80,7 +80,7 @@ extension Membership {
     ) {
         guard inquiries[node] == nil else { return }
         if let last = lives[node]?.vouchedAt, now - last < configuration.lifeTimeout { return }
-        let number = configuration.mutation == .believesOldAnswers ? 1 : random.next()
+        let number = configuration.mutation.isOn(.believesOldAnswers) ? 1 : random.next()
         let inquiry = Inquiry(
             node: node, boot: incumbent.boot, address: incumbent.address, number: number,
             begun: now, endsAt: now + configuration.lifeTimeout, nextAsk: now)

@@ -192,7 +192,7 @@ extension Membership {
             now + configuration.reconnectInterval * (0.75 + random.fraction() / 2)
         contactSeeds(emit: emit)
         var dead = table.dead.filter { !probes.isProbing($0) }
-        if configuration.mutation == .stopsReconnecting {
+        if configuration.mutation.isOn(.stopsReconnecting) {
             dead = dead.filter { now - (table[$0]?.stateSince ?? now) < .seconds(86_400) }
         }
         guard let target = dead.randomElement(using: &random) else { return }

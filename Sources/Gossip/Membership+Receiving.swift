@@ -61,7 +61,7 @@ extension Membership {
         }
         guard let payload else { return receiveUnreadable(envelope, emit: emit) }
         guard let message = try? GossipMessage(decoding: payload) else {
-            isDeaf = configuration.mutation == .stopsAtMalformed
+            isDeaf = configuration.mutation.isOn(.stopsAtMalformed)
             return emit(.dropped(reason: "malformed"))
         }
         guard envelope.sender == id || proving == nil else {

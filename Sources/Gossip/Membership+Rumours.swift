@@ -168,10 +168,10 @@ extension Membership {
         if ring.isEvicted(alive.subject) { return heardOfEvicted(alive, emit: emit) }
         var known = table[alive.subject]
         if let known, !alive.isNewer(than: known.alive) {
-            let isRevived = configuration.mutation == .revivesByOldView && known.state == .dead
+            let isRevived = configuration.mutation.isOn(.revivesByOldView) && known.state == .dead
             guard isRevived else { return true }
         }
-        if configuration.mutation == .leavesDeadForGood, known?.state == .dead { return true }
+        if configuration.mutation.isOn(.leavesDeadForGood), known?.state == .dead { return true }
         guard ring[alive.subject] != nil else {
             if let sender { ask(sender, for: alive.subject, emit: emit) }
             return true
@@ -275,7 +275,7 @@ extension Membership {
         member.suspicion = nil
         member.accusation = nil
         member.doubters = []
-        let isMistaken = configuration.mutation == .takesLeftForDead
+        let isMistaken = configuration.mutation.isOn(.takesLeftForDead)
         change(&member, to: isMistaken ? .dead : .left, emit: emit)
         emit(.persist([MembershipRows.leave(leave)]))
         spread(.leave(leave))

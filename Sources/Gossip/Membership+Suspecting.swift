@@ -114,7 +114,7 @@ extension Membership {
                 statement.signature, of: statement.statement(in: ring.cluster),
                 by: statement.accuser)
         else { return false }
-        if configuration.mutation == .obeysSuspicion {
+        if configuration.mutation.isOn(.obeysSuspicion) {
             leave(emit: emit)
             return true
         }
@@ -142,7 +142,7 @@ extension Membership {
         guard var member = table[node] else { return }
         switch member.state {
         case .left, .evicted: return
-        case .dead where configuration.mutation == .leavesDeadForGood: return
+        case .dead where configuration.mutation.isOn(.leavesDeadForGood): return
         case .alive:
             guard !member.doubters.isEmpty else { return }
             member.doubters = []

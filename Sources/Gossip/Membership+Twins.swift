@@ -139,7 +139,7 @@ extension Membership {
     ) {
         guard refused == boot else { return emit(.dropped(reason: "refusal of another boot")) }
         refusers.insert(member)
-        if configuration.mutation == .obeysRefusal {
+        if configuration.mutation.isOn(.obeysRefusal) {
             return stop(
                 for: Twin(boot: BootID(0), address: address, age: .zero, isElder: true), emit: emit)
         }

@@ -249,7 +249,7 @@ package struct Membership: Sendable {
         case .streamEnded(let member):
             streamEnded(with: member, emit: emit)
         case .send(let payload, let peer, let channel):
-            if configuration.mutation == .starvesPayloads, !rumours.isEmpty { break }
+            if configuration.mutation.isOn(.starvesPayloads), !rumours.isEmpty { break }
             transmit(.application(payload[...]), to: peer, via: channel, emit: emit)
         case .join(let seeds, let token):
             beginJoin(seeds: seeds, token: token, emit: emit)

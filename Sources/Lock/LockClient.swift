@@ -253,7 +253,7 @@ extension LockNode {
             // A late grant is void with its session, when that has lapsed, or is about to be
             // replaced by one that does not keep what it did not know.
             let isLate = self.session?.id != session || opening != nil
-            if !isLate || configuration.mutation == .takesLateGrants {
+            if !isLate || configuration.mutation.isOn(.takesLateGrants) {
                 hold(ContainerID(task: task, token: token), at: now)
                 emit(.granted(task, token, session, count))
             } else {

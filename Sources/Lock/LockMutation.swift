@@ -1,7 +1,9 @@
+import Model
+
 /// Rules of the lock that tests break one by one: each must be noticed.
 ///
 /// `Docs/Safety.md` names the schedule that breaks without each rule.
-package enum LockMutation: String, Hashable, Sendable, CaseIterable {
+package enum LockMutation: String, MutationSwitch {
     // MARK: The table
 
     /// Grants a claim under a token that is not larger than the last one (≥ for >).

@@ -19,7 +19,7 @@ extension LockNode {
             evicted.formUnion(eviction.nodes)
         }
         let seated = evicted.filter(engine.members.isVoter).sorted()
-        guard !seated.isEmpty, configuration.mutation != .evictsSeated else { return false }
+        guard !seated.isEmpty, !configuration.mutation.isOn(.evictsSeated) else { return false }
         for node in seated {
             leadership?.leaving[node] =
                 now + configuration.requestTimeout * LockNode.leavingRequests

@@ -16,7 +16,7 @@ extension LockNode {
         _ image: DurableImage, of node: NodeID, on machine: MachineID,
         mutation: LockMutation? = nil
     ) -> Bool {
-        guard mutation != .votesAsCopy, isElsewhere(image, machine),
+        guard !mutation.isOn(.votesAsCopy), isElsewhere(image, machine),
             let log = try? RaftImage(restoring: image)
         else { return false }
         return soleVoter(in: log) != node

@@ -13,7 +13,9 @@ extension LockNode {
 
     /// Whether the log lacks entries that are known to be committed.
     package var isBehind: Bool {
-        guard let mark = markForVotes, configuration.mutation != .leadsBehind else { return false }
+        guard let mark = markForVotes, !configuration.mutation.isOn(.leadsBehind) else {
+            return false
+        }
         return engine.lastIndex < mark.index
     }
 
@@ -205,7 +207,7 @@ extension LockNode {
     /// in which no leader is ever elected again.
     func isTrusted(_ sender: NodeID, with term: UInt64) -> Bool {
         // Voters of a lost generation are strangers in the next one.
-        if configuration.mutation == .heedsOldGenerations { return true }
+        if configuration.mutation.isOn(.heedsOldGenerations) { return true }
         return engine.names(sender) || toldVoters.contains(sender) || leader == sender
             || !knowsWhoVotes && term <= engine.term + LockNode.termStepMax
     }
@@ -227,7 +229,7 @@ extension LockNode {
         switch content {
         case .preVoteRequest(let lastIndex, let lastTerm),
             .voteRequest(let lastIndex, let lastTerm, _):
-            guard configuration.mutation != .leadsBehind else { return true }
+            guard !configuration.mutation.isOn(.leadsBehind) else { return true }
             if let mark = markForVotes, lastIndex < mark.index {
                 tellFloor(to: sender, at: now, emit: emit)
                 return false

@@ -50,7 +50,7 @@ extension LockNode {
             recovering: recovery, generation: generation, longest: longest,
             after: lost)
         begun.mutation = configuration.mutation
-        if configuration.mutation == .grantsWhileRecovering { _ = begun.endRecovery { _ in } }
+        if configuration.mutation.isOn(.grantsWhileRecovering) { _ = begun.endRecovery { _ in } }
         let image = RaftImage(
             hardState: RaftHardState(term: 1, vote: nil),
             snapshot: RaftSnapshot(
@@ -136,7 +136,7 @@ extension LockNode {
 
     /// Whether a lease or a leader shows that a majority of this generation's voters is alive.
     var isInTouch: Bool {
-        guard configuration.mutation != .recoversWhileInTouch else { return false }
+        guard !configuration.mutation.isOn(.recoversWhileInTouch) else { return false }
         let follows =
             !isLogUnreadable && engine.members.isVoter(id) && engine.leader != nil
             && !isLeaderSilent
@@ -157,7 +157,7 @@ extension LockNode {
         if recovering != nil, other <= generation { return false }
         if other == generation { return true }
         if other < generation {
-            if configuration.mutation == .heedsOldGenerations { return true }
+            if configuration.mutation.isOn(.heedsOldGenerations) { return true }
             send(.redirect(leader: leader), to: sender, at: now, emit: emit)
             return false
         }

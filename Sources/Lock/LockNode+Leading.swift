@@ -96,7 +96,7 @@ extension LockNode {
         {
             return 0
         }
-        if configuration.mutation == .freesAtOpening { return 0 }
+        if configuration.mutation.isOn(.freesAtOpening) { return 0 }
         return UInt64(clamping: max(expiry(of: session) - now, .zero).nanoseconds)
     }
 
@@ -161,7 +161,7 @@ extension LockNode {
         }
         guard let context = leadership?.newContext() else { return }
         leadership?.reads[context] = renewal
-        if configuration.mutation == .renewsUnconfirmed {
+        if configuration.mutation.isOn(.renewsUnconfirmed) {
             return confirmed(context, at: now, emit: emit)
         }
         raft(.readIndex(context: context, within: patience), at: now, emit: emit)
@@ -172,13 +172,13 @@ extension LockNode {
         guard let renewal = leadership?.reads.removeValue(forKey: context) else { return }
         // Whoever opens another one in its place has counted how long this lease lasts at most.
         let isReplaced = leadership?.replaced.values.contains(renewal.session) == true
-        if isReplaced, configuration.mutation != .renewsReplaced { return }
+        if isReplaced, !configuration.mutation.isOn(.renewsReplaced) { return }
         let isExpiring =
             leadership?.expiring.contains(renewal.session) == true
-            && configuration.mutation != .renewsExpiring
+            && !configuration.mutation.isOn(.renewsExpiring)
         let isShutOut =
             table.amendments.evicted.contains(renewal.node)
-            && configuration.mutation != .servesEvicted
+            && !configuration.mutation.isOn(.servesEvicted)
         let isAlive =
             table.isCurrent(renewal.session, of: renewal.node) && !isExpiring && !isShutOut
         if isAlive { extend(renewal.session, at: now) }
@@ -219,9 +219,9 @@ extension LockNode {
     func expiry(of session: SessionID) -> Instant {
         if let known = leadership?.expiries[session] { return known }
         guard let since = leadership?.since else { return .distantFuture }
-        if configuration.mutation == .expiresAtOnce { return since }
+        if configuration.mutation.isOn(.expiresAtOnce) { return since }
         let longest =
-            configuration.mutation == .forgetsLongLeases ? table.leaseLength : table.longestLease
+            configuration.mutation.isOn(.forgetsLongLeases) ? table.leaseLength : table.longestLease
         return since + LockConfiguration.leaderLease(longest)
     }
 }

@@ -130,7 +130,7 @@ extension LockNode {
         guard let payload = try? LockEntryPayload(decoding: bytes) else {
             // A newer version wrote it, perhaps: to go on without it would be to disagree with
             // those who can read it.
-            return configuration.mutation == .skipsUnreadable ? () : fallSilent(emit: emit)
+            return configuration.mutation.isOn(.skipsUnreadable) ? () : fallSilent(emit: emit)
         }
         appliedSizeBytes += bytes.count
         var notices: [LockTable.Notice] = []

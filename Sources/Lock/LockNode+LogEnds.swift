@@ -33,7 +33,7 @@ extension LockNode {
     ///
     /// To hear a leader does not change that: it may be gone before its entries are here.
     var isOutdone: Bool {
-        guard let furthestEnd, configuration.mutation != .leadsBehind else { return false }
+        guard let furthestEnd, !configuration.mutation.isOn(.leadsBehind) else { return false }
         return engine.logEnd < furthestEnd
     }
 

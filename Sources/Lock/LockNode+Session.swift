@@ -223,7 +223,7 @@ extension LockNode {
         emit: (LockEffect) -> Void
     ) {
         var current = session
-        if configuration.mutation == .revivesLapsed, current == nil, lastSession == id {
+        if configuration.mutation.isOn(.revivesLapsed), current == nil, lastSession == id {
             current = LockSession(id: id, leaseUntil: .zero)
         }
         guard var session = current, session.id == id, let sent = renewal.end(number) else {
@@ -232,7 +232,7 @@ extension LockNode {
         leaseLength = length
         if !renewal.isAwaited, renewal.due != nil { renewal.due = sent + renewalInterval }
         // Counted from the sending: the leader counts from a later moment on.
-        let begin = configuration.mutation == .countsFromAnswer ? now : sent
+        let begin = configuration.mutation.isOn(.countsFromAnswer) ? now : sent
         let until = begin + trusted(length)
         guard until > session.leaseUntil else { return }
         session.leaseUntil = until
@@ -246,7 +246,7 @@ extension LockNode {
         session = nil
         claims = []
         renewal.due = nil
-        if configuration.mutation != .revivesLapsed { renewal.sent = [:] }
+        if !configuration.mutation.isOn(.revivesLapsed) { renewal.sent = [:] }
         renewal.isAwaited = false
         store(LockSession(id: lapsed.id, leaseUntil: .zero), emit: emit)
         var denied: [TaskID] = []
@@ -276,7 +276,7 @@ extension LockNode {
 
     private func trusted(_ length: Duration) -> Duration {
         let lease = LockConfiguration.holderLease(length)
-        return configuration.mutation == .holdsTooLong ? lease * 2 : lease
+        return configuration.mutation.isOn(.holdsTooLong) ? lease * 2 : lease
     }
 
     private mutating func store(_ session: LockSession, emit: (LockEffect) -> Void) {

@@ -382,7 +382,7 @@ package struct LockNode: Sendable {
             message = inner
         }
         guard isCurrent(generation, message, from: sender, at: now, emit: emit) else { return }
-        let isBeliever = configuration.mutation == .believesAnybody
+        let isBeliever = configuration.mutation.isOn(.believesAnybody)
         switch message {
         case .raft(let message):
             guard isTrusted(sender, with: message.term) else {
@@ -443,7 +443,7 @@ package struct LockNode: Sendable {
 
     private func trustsLateClock(_ event: LockEvent) -> Bool {
         if case .deadlineReached = event { return false }
-        return configuration.mutation == .trustsLateClock
+        return configuration.mutation.isOn(.trustsLateClock)
     }
 
     mutating func send(

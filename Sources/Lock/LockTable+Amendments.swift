@@ -82,7 +82,7 @@ extension LockTable {
             guard !amendments.all.contains(where: { $0.change == change }) else { return .done }
             guard
                 succession.serial == amendments.serials[client, default: 0] + 1
-                    || mutation == .renewsTwice
+                    || mutation.isOn(.renewsTwice)
             else { return .overtaken }
         }
         guard amendments.hasRoom(for: change), mark > amendments.all.last?.mark ?? .zero else {

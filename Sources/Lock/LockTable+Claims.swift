@@ -6,7 +6,7 @@ extension LockTable {
         _ request: AcquireRequest, for session: SessionID, of client: NodeID, token: FencingToken
     ) -> LockResult {
         guard isCurrent(session, of: client) else { return .noSession }
-        guard !isCollected(request.task, request.birth) || mutation == .grantsCollected else {
+        guard !isCollected(request.task, request.birth) || mutation.isOn(.grantsCollected) else {
             return .collected
         }
         if isRecovering, !isOwnClaim(request.task, of: session) {
@@ -19,12 +19,12 @@ extension LockTable {
             if claim.session == session, claim.formerHolder == nil {
                 return .granted(claim.token, claim.count)
             }
-            if mutation != .grantsHeldTasks { return held(claim) }
+            if !mutation.isOn(.grantsHeldTasks) { return held(claim) }
         case .open(let lastToken, _, let next, let notBefore):
             guard clock >= notBefore else {
                 return .resting(.nanoseconds(Int64(clamping: notBefore - clock)))
             }
-            if mutation == .repeatsToken {
+            if mutation.isOn(.repeatsToken) {
                 granted = lastToken
             } else if granted <= lastToken {
                 // Claimed and given back within one entry: the next entry has a larger index.
@@ -82,7 +82,7 @@ extension LockTable {
     ) -> LockResult {
         switch entries[task] {
         case .closed(let first, let firstToken, let birth):
-            guard mutation == .reopensClosed else { return .closed(first, firstToken) }
+            guard mutation.isOn(.reopensClosed) else { return .closed(first, firstToken) }
             put(.closed(outcome, nil, birth: birth), for: task)
         case .held(let claim):
             return held(claim)

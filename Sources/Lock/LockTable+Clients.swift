@@ -44,14 +44,14 @@ extension LockTable {
 
     /// Whether a request was applied already.
     func age(of request: LockRequest) -> Age {
-        guard mutation != .appliesRepetitions, let client = clients[request.client] else {
+        guard !mutation.isOn(.appliesRepetitions), let client = clients[request.client] else {
             return .fresh
         }
         if client.boot == request.boot {
             if request.sequence == client.sequence { return .repeated(client.results) }
             return request.sequence < client.sequence ? .stale : .fresh
         }
-        guard mutation != .forgetsEarlierLives,
+        guard !mutation.isOn(.forgetsEarlierLives),
             let life = client.earlier.last(where: { $0.boot == request.boot })
         else { return .fresh }
         if request.sequence == life.sequence { return .repeated(life.results) }

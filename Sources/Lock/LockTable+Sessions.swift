@@ -17,7 +17,7 @@ extension LockTable {
         guard leaseLength > .zero, sessions[session] == nil, session != lastSessions[node] else {
             return .noSession
         }
-        guard lastSessions[node] == last || mutation == .opensUnnamed else {
+        guard lastSessions[node] == last || mutation.isOn(.opensUnnamed) else {
             return .succeeds(lastSessions[node])
         }
         lastSessions[node] = session
@@ -92,7 +92,7 @@ extension LockTable {
 
     /// Whether a claim was made on this machine, as far as is known.
     private func isHome(_ claim: Claim, to machine: MachineID) -> Bool {
-        claim.machine == machine || claim.machine == .unknown || mutation == .freesForCopies
+        claim.machine == machine || claim.machine == .unknown || mutation.isOn(.freesForCopies)
     }
 
     mutating func expire(
@@ -102,7 +102,9 @@ extension LockTable {
         var void: [ContainerID] = []
         for task in expired.claims.sorted() {
             guard case .held(let claim) = entries[task] else { continue }
-            if claim.waits, mutation != .freesWaiting, !amendments.evicted.contains(expired.node) {
+            if claim.waits, !mutation.isOn(.freesWaiting),
+                !amendments.evicted.contains(expired.node)
+            {
                 leaveWaiting(task, claim, for: expired.node)
             } else {
                 void.append(ContainerID(task: task, token: claim.token))
@@ -119,7 +121,7 @@ extension LockTable {
         // While leases of a lost generation may be out, nobody knows who lives.
         guard !isRecovering else { return .alive }
         let living = sessions.filter { $0.value.node == node }.keys.sorted()
-        guard living.isEmpty || mutation == .forgetsLiving else { return .alive }
+        guard living.isEmpty || mutation.isOn(.forgetsLiving) else { return .alive }
         for session in living { _ = expire(session, notice: notice) }
         for task in (waiting.removeValue(forKey: node) ?? []).sorted() {
             lose(task, notice: notice)

@@ -108,7 +108,7 @@ struct LockTable: Hashable, Sendable {
         let token = FencingToken(generation: generation, index: index)
         // What a node had under way when it was shut out is void, whenever it arrives.
         let isVoid =
-            amendments.evicted.contains(request.client) && mutation != .servesEvicted
+            amendments.evicted.contains(request.client) && !mutation.isOn(.servesEvicted)
         let results = request.operations.map {
             isVoid
                 ? .noSession

@@ -80,7 +80,7 @@ package struct WriteQueue: Sendable {
         }
         waiting.removeFirst(taken)
         guard !batch.isEmpty else { return nil }
-        if let failure, mutation != .goesOnAfterFailure {
+        if let failure, !mutation.isOn(.goesOnAfterFailure) {
             // Each refusal counts anew: writes go on once the last of them was told.
             fail(failure.description)
             return .tell(answer(batch, self.failure))
@@ -91,7 +91,7 @@ package struct WriteQueue: Sendable {
 
     /// What a broken driver would say as soon as it has begun; nothing in one that is sound.
     package var prematureAnswer: Answer? {
-        mutation == .answersBeforeSync && !underWay.isEmpty ? answer(underWay, nil) : nil
+        mutation.isOn(.answersBeforeSync) && !underWay.isEmpty ? answer(underWay, nil) : nil
     }
 
     /// The writes under way are on disk, or none of them is.
@@ -103,7 +103,7 @@ package struct WriteQueue: Sendable {
         underWay = []
         if let error { fail(error) }
         // A broken driver has said so already.
-        if mutation == .answersBeforeSync { return answer([], nil) }
+        if mutation.isOn(.answersBeforeSync) { return answer([], nil) }
         return answer(done, error == nil ? nil : failure)
     }
 
@@ -150,7 +150,7 @@ extension WriteQueue.Answer {
 }
 
 /// Rules of the driver that tests break one by one: each must be noticed.
-package enum DriverMutation: String, Hashable, Sendable, CaseIterable {
+package enum DriverMutation: String, MutationSwitch {
     /// Says that writes are on disk when they have only begun: what waits for them leaves too early.
     case answersBeforeSync
     /// Performs writes that were asked for before the core knew that earlier ones had failed.

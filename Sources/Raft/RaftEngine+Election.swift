@@ -9,7 +9,7 @@ extension RaftEngine {
         role = .preCandidate
         grants = [id]
         refusals = []
-        if hasQuorum(where: { grants.contains($0) }) || configuration.mutation == .skipsPreVote {
+        if hasQuorum(where: { grants.contains($0) }) || configuration.mutation.isOn(.skipsPreVote) {
             return campaign(isTransfer: false, at: now, emit: emit)
         }
         let request = RaftMessage(
@@ -24,7 +24,7 @@ extension RaftEngine {
     package var mayCampaign: Bool {
         if members.isVoter(id) { return true }
         guard membersIndex > max(commitIndex, hardState.leftAtIndex),
-            configuration.mutation != .leavesTooEarly
+            !configuration.mutation.isOn(.leavesTooEarly)
         else { return false }
         return log.members(at: membersIndex - 1).isVoter(id)
     }
@@ -61,7 +61,7 @@ extension RaftEngine {
         grants = []
         refusals = []
         storage.sendWhenDurable(RaftMessage(term: term, .voteReply(isGranted: true)), to: id)
-        if configuration.mutation == .leadsOnUnwrittenVote, hasQuorum(where: { $0 == id }) {
+        if configuration.mutation.isOn(.leadsOnUnwrittenVote), hasQuorum(where: { $0 == id }) {
             return lead(at: now, emit: emit)
         }
         let request = RaftMessage(
@@ -91,7 +91,7 @@ extension RaftEngine {
         emit: (RaftEffect) -> Void
     ) {
         let hasVote = hardState.vote == nil || hardState.vote == candidate
-        let mayVote = hasVote && leader == nil || configuration.mutation == .votesTwice
+        let mayVote = hasVote && leader == nil || configuration.mutation.isOn(.votesTwice)
         let isGranted = mayVote && isUpToDate(lastIndex: lastIndex, lastTerm: lastTerm)
         if isGranted {
             hardState.vote = candidate
@@ -99,7 +99,9 @@ extension RaftEngine {
             resetElectionTimer(at: now)
         }
         let reply = RaftMessage(term: term, .voteReply(isGranted: isGranted))
-        if configuration.mutation == .votesBeforeDisk { return emit(.send(reply, to: candidate)) }
+        if configuration.mutation.isOn(.votesBeforeDisk) {
+            return emit(.send(reply, to: candidate))
+        }
         storage.sendWhenDurable(reply, to: candidate)
     }
 
@@ -110,7 +112,7 @@ extension RaftEngine {
         guard role == .preCandidate else { return }
         // A grant names the term that was asked for: one of an earlier term names an older one.
         guard
-            granted == term + 1 || !isGranted || configuration.mutation == .countsStalePreVotes
+            granted == term + 1 || !isGranted || configuration.mutation.isOn(.countsStalePreVotes)
         else { return }
         count(isGranted, of: voter)
         if hasQuorum(where: { grants.contains($0) }) {
@@ -161,13 +163,13 @@ extension RaftEngine {
     /// Whether a leader was heard so lately that a candidate must be a troublemaker (thesis
     /// §4.2.3); a leader believes in itself as long as a majority answers it.
     func isLeaderBelievedIn(at now: Instant) -> Bool {
-        if configuration.mutation == .disturbsLeaders { return false }
+        if configuration.mutation.isOn(.disturbsLeaders) { return false }
         return role == .leader || leader != nil && now < leaderHeardUntil
     }
 
     /// Whether those for which `holds` is true are a majority, of both sides while joint.
     func hasQuorum(where holds: (NodeID) -> Bool) -> Bool {
-        if configuration.mutation == .countsJointAsOne {
+        if configuration.mutation.isOn(.countsJointAsOne) {
             return RaftMembers(voters: members.voters + members.outgoingVoters)
                 .hasQuorum(where: holds)
         }
@@ -184,7 +186,7 @@ extension RaftEngine {
     }
 
     private func isUpToDate(lastIndex: UInt64, lastTerm: UInt64) -> Bool {
-        if configuration.mutation == .votesWithoutLogCheck { return true }
+        if configuration.mutation.isOn(.votesWithoutLogCheck) { return true }
         return RaftLogEnd(term: lastTerm, index: lastIndex) >= logEnd
     }
 

@@ -41,7 +41,7 @@ extension RaftEngine {
                         round: round)), to: sender)
             return
         }
-        if configuration.mutation == .truncatesAlways,
+        if configuration.mutation.isOn(.truncatesAlways),
             max(previousIndex, commitIndex) < log.lastIndex
         {
             truncate(from: max(previousIndex, commitIndex) + 1, emit: emit)
@@ -49,9 +49,9 @@ extension RaftEngine {
         let lastBefore = log.lastIndex
         guard join(entries, behind: previousIndex, emit: emit) else { return }
         var matched = max(lastNew, log.snapshot.index)
-        if configuration.mutation == .answersLastIndex { matched = max(lastBefore, matched) }
+        if configuration.mutation.isOn(.answersLastIndex) { matched = max(lastBefore, matched) }
         acknowledge(matched, round: round, to: sender, emit: emit)
-        let isUnchecked = configuration.mutation == .commitsUnchecked
+        let isUnchecked = configuration.mutation.isOn(.commitsUnchecked)
         advanceCommit(to: isUnchecked ? commit : min(commit, matched), emit: emit)
     }
 
@@ -60,7 +60,7 @@ extension RaftEngine {
         _ matched: UInt64, round: UInt64, to sender: NodeID, emit: (RaftEffect) -> Void
     ) {
         let reply = RaftMessage(term: term, .appendReply(matchIndex: matched, round: round))
-        if configuration.mutation == .answersBeforeDisk { return emit(.send(reply, to: sender)) }
+        if configuration.mutation.isOn(.answersBeforeDisk) { return emit(.send(reply, to: sender)) }
         storage.sendWhenDurable(reply, to: sender)
     }
 
@@ -96,7 +96,7 @@ extension RaftEngine {
         log.truncate(from: index)
         storage.write.entries.removeAll { $0.index >= index }
         storage.write.truncateFrom = min(storage.write.truncateFrom ?? index, index)
-        if membersIndex >= index, configuration.mutation != .keepsLostMembers {
+        if membersIndex >= index, !configuration.mutation.isOn(.keepsLostMembers) {
             (members, membersIndex) = log.newestMembers
             emit(.membersChanged(members))
         }
@@ -114,7 +114,7 @@ extension RaftEngine {
         }
         if incomingSnapshot?.index != snapshot.index || incomingSnapshot?.term != snapshot.term
             || incomingSnapshot?.totalBytes != totalBytes
-            || incomingSnapshot?.leaderTerm != term && configuration.mutation != .mixesSnapshots
+            || incomingSnapshot?.leaderTerm != term && !configuration.mutation.isOn(.mixesSnapshots)
         {
             incomingSnapshot = RaftIncomingSnapshot(
                 leaderTerm: term, index: snapshot.index, term: snapshot.term,
@@ -150,7 +150,7 @@ extension RaftEngine {
         storage.write.entries = []
         let keepsLog =
             log.term(at: snapshot.index) == snapshot.term
-            || configuration.mutation == .keepsLogBehindSnapshot
+            || configuration.mutation.isOn(.keepsLogBehindSnapshot)
                 && log.term(at: snapshot.index) != nil
         if keepsLog {
             log.compact(into: snapshot)

@@ -34,7 +34,7 @@ extension RaftEngine {
             let isHeard = hasQuorum { peer in
                 peer == id || leading.progress[peer]?.answeredRound ?? 0 > leading.quorumRound
             }
-            guard isHeard || configuration.mutation == .leadsWithoutQuorum else {
+            guard isHeard || configuration.mutation.isOn(.leadsWithoutQuorum) else {
                 return becomeFollower(leader: nil, at: now, emit: emit)
             }
             self.leading?.quorumRound = leading.round
@@ -99,7 +99,7 @@ extension RaftEngine {
 
     /// One change at a time, each on committed ground, and none before this term has committed.
     private var mayChangeMembers: Bool {
-        if configuration.mutation == .overlapsChanges { return true }
+        if configuration.mutation.isOn(.overlapsChanges) { return true }
         return !members.isJoint && membersIndex <= commitIndex && hasCommittedInTerm
     }
 
@@ -115,13 +115,13 @@ extension RaftEngine {
         leading?.change = nil
         guard change.voters != members.voters else { return }
         var next = RaftMembers(voters: change.voters, outgoingVoters: members.voters)
-        if configuration.mutation == .skipsJoint { next.outgoingVoters = [] }
+        if configuration.mutation.isOn(.skipsJoint) { next.outgoingVoters = [] }
         appendMembers(next, emit: emit)
     }
 
     /// Whether a member's log is so near to this leader's that it may vote.
     package func hasCaughtUp(_ node: NodeID) -> Bool {
-        if configuration.mutation == .promotesAtOnce { return true }
+        if configuration.mutation.isOn(.promotesAtOnce) { return true }
         guard let progress = leading?.progress[node] else { return node == id }
         return log.lastIndex - min(progress.matchIndex, log.lastIndex)
             <= configuration.catchUpMargin && progress.matchIndex > 0
@@ -149,14 +149,14 @@ extension RaftEngine {
         guard role == .leader, let leading,
             leading.reads.count + leading.earlyReads.count < configuration.readsMax
         else { return emit(.readDropped(context: context)) }
-        guard hasCommittedInTerm || configuration.mutation == .readsBeforeOwnEntry else {
+        guard hasCommittedInTerm || configuration.mutation.isOn(.readsBeforeOwnEntry) else {
             self.leading?.earlyReads.append(context)
             return
         }
-        if configuration.mutation == .readsUnconfirmed {
+        if configuration.mutation.isOn(.readsUnconfirmed) {
             return emit(.readReady(context: context, index: commitIndex))
         }
-        let isOld = configuration.mutation == .readsWithOldRound
+        let isOld = configuration.mutation.isOn(.readsWithOldRound)
         let round = leading.round + (isOld ? 0 : 1)
         self.leading?.reads.append(
             RaftLeading.Read(context: context, index: commitIndex, round: round))
@@ -222,7 +222,7 @@ extension RaftEngine {
     mutating func finishTransfer(emit: (RaftEffect) -> Void) {
         guard let target = leading?.transferTarget,
             leading?.progress[target]?.matchIndex == log.lastIndex
-                || configuration.mutation == .transfersTooEarly
+                || configuration.mutation.isOn(.transfersTooEarly)
         else { return }
         emit(.send(RaftMessage(term: term, .timeoutNow), to: target))
     }

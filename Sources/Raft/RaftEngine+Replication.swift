@@ -154,7 +154,7 @@ extension RaftEngine {
             receivedBytes < UInt64(log.snapshot.payload.count)
         else { return }
         // Less than before: it has begun anew.
-        if configuration.mutation == .forgetsRestartedReceivers, receivedBytes < sent.sentBytes {
+        if configuration.mutation.isOn(.forgetsRestartedReceivers), receivedBytes < sent.sentBytes {
             return
         }
         sendPart(from: receivedBytes, to: peer, emit: emit)
@@ -170,7 +170,7 @@ extension RaftEngine {
     mutating func commitByCounting(at now: Instant, emit: (RaftEffect) -> Void) {
         guard role == .leader, log.lastIndex > commitIndex, let leading else { return }
         let own =
-            configuration.mutation == .countsUnpersisted ? log.lastIndex : persistedIndex
+            configuration.mutation.isOn(.countsUnpersisted) ? log.lastIndex : persistedIndex
         let everyone = members.everyone
         let stored = everyone.map { $0 == id ? own : leading.progress[$0]?.matchIndex ?? 0 }
         func has(_ node: NodeID, _ index: UInt64) -> Bool {
@@ -182,7 +182,7 @@ extension RaftEngine {
             index = candidate
         }
         guard index > commitIndex else { return }
-        guard log.term(at: index) == term || configuration.mutation == .commitsOldTerms else {
+        guard log.term(at: index) == term || configuration.mutation.isOn(.commitsOldTerms) else {
             return
         }
         advanceCommit(to: index, emit: emit)

@@ -59,7 +59,9 @@ extension RaftEngine {
     mutating func leaderMissed(
         by voter: NodeID, at now: Instant, emit: (RaftEffect) -> Void
     ) {
-        guard members.isVoter(voter), configuration.mutation != .restsThroughDoubts else { return }
+        guard members.isVoter(voter), !configuration.mutation.isOn(.restsThroughDoubts) else {
+            return
+        }
         if role == .leader {
             // A busy one is heard soon enough.
             guard let due = heartbeatDeadline, due > now + configuration.heartbeatInterval else {

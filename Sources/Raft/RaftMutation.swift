@@ -1,5 +1,7 @@
+import Model
+
 /// Known bugs of Raft implementations, to be put back by tests: each must be caught.
-package enum RaftMutation: String, Hashable, Sendable, CaseIterable {
+package enum RaftMutation: String, MutationSwitch {
     // MARK: Elections
 
     /// Votes without comparing logs (paper §5.4.1).

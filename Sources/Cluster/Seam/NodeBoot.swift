@@ -57,7 +57,7 @@ package enum NodeOrigin: Hashable, Sendable {
 }
 
 /// Rules of the node that tests break one by one: each must be noticed.
-package enum NodeMutation: String, Hashable, Sendable, CaseIterable {
+package enum NodeMutation: String, MutationSwitch {
     /// Starts what is made without another look at the lease.
     case startsUnchecked
     /// Counts tasks at their reservations, whatever they use.

@@ -1,5 +1,7 @@
+import Model
+
 /// Data-loss bugs of other replicated tables, to be put back by tests: each must be caught.
-package enum TableMutation: String, Hashable, Sendable, CaseIterable {
+package enum TableMutation: String, MutationSwitch {
     /// A context that knows the highest change alone claims all before it, though a message was cut
     /// or lost (delta_crdt_ex#65).
     case claimsBelowHighest

@@ -100,7 +100,7 @@ extension TableReplica {
 
     /// Puts a birth into the set of those that are done with.
     mutating func collect(_ birth: BirthDot) {
-        guard configuration.mutation != .forgetsCollected else { return }
+        guard !configuration.mutation.isOn(.forgetsCollected) else { return }
         guard collected.insert(birth.dot) else { return }
         writes.next.births.insert(birth.dot)
     }
@@ -108,7 +108,7 @@ extension TableReplica {
     /// Drops a record; all its births are collected with it.
     mutating func drop(_ record: TaskRecord, emit: (TableEffect) -> Void) {
         uncount(tasks.remove(record.id)?.countedState)
-        if configuration.mutation != .forgetsCollected { collectedTasks.insert(record.id) }
+        if !configuration.mutation.isOn(.forgetsCollected) { collectedTasks.insert(record.id) }
         for dot in record.dots { forget(dot, of: record.id) }
         for birth in record.births {
             collect(birth)

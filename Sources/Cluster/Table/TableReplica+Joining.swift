@@ -36,7 +36,7 @@ extension TableReplica {
             sight.map { tasks.position(of: delta.id, before: $0.place) }
             ?? tasks.position(of: delta.id)
         if let position = found {
-            if configuration.mutation == .replacesByOlder, let theirs = delta.boxedSubmission {
+            if configuration.mutation.isOn(.replacesByOlder), let theirs = delta.boxedSubmission {
                 tasks.set(TaskRecord(id: delta.id, submission: theirs), for: delta.id)
             }
             tasks.modify(position) {
@@ -113,7 +113,7 @@ extension TableReplica {
         var taken = TakenDeltas(isComplete: deltas.unreadableCount == 0)
         let source = TaskRecord.Source(
             sender: sender, keepsPatches: hops != nil,
-            isStrict: configuration.mutation != .mergesWithGaps)
+            isStrict: !configuration.mutation.isOn(.mergesWithGaps))
         // They are changed in their places: nobody else has this message any more.
         let count = deltas.readable.count
         for first in stride(from: 0, to: count, by: TableReplica.soughtTogetherMax) {

@@ -116,7 +116,7 @@ extension TableReplica {
                 }
                 if let message { send(message.bytes, to: peer, emit: emit) }
             }
-            guard configuration.mutation == .countsCopiesOnSend else { continue }
+            guard configuration.mutation.isOn(.countsCopiesOnSend) else { continue }
             for (peer, _) in targets { storedRemotely(ack, by: peer, emit: emit) }
         }
     }
@@ -136,7 +136,7 @@ extension TableReplica {
     func send(_ bytes: [UInt8], to peer: NodeID, emit: (TableEffect) -> Void) {
         let channel: Channel =
             bytes.count <= TableConfiguration.datagramSizeBytesMax ? .datagram : .stream
-        if configuration.mutation == .dropsOversized, channel == .stream { return }
+        if configuration.mutation.isOn(.dropsOversized), channel == .stream { return }
         emit(.send(bytes, to: peer, via: channel))
     }
 

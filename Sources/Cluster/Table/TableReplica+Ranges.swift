@@ -52,7 +52,7 @@ extension TableReplica {
         tasks.forEach(from: range.lower, to: range.upper) { id, record in
             let print = TableReplica.mark(of: record)
             unknown.remove(print)
-            if configuration.mutation == .readsAbsenceAsRemoval, !listed.contains(print) {
+            if configuration.mutation.isOn(.readsAbsenceAsRemoval), !listed.contains(print) {
                 absent.append(id)
                 return true
             }

@@ -83,7 +83,7 @@ package struct TableReplica: Sendable {
     ) {
         self.node = node
         self.configuration = configuration
-        origin = configuration.mutation == .reusesOrigin ? node.value.low : bootID.value
+        origin = configuration.mutation.isOn(.reusesOrigin) ? node.value.low : bootID.value
         random = SeededGenerator(seed: seed)
         lastAck = random.next() >> 16
         repairDue = now + configuration.repairInterval
@@ -323,7 +323,7 @@ package struct TableReplica: Sendable {
         emit: (TableEffect) -> Void
     ) {
         guard origin == self.origin, sequence > (isBirth ? lastBirth : lastSequence) else { return }
-        guard configuration.mutation != .reusesOrigin else { return }
+        guard !configuration.mutation.isOn(.reusesOrigin) else { return }
         // A clone has the same generator: the time at which it notices is its own.
         self.origin = random.next() ^ Fingerprint.mix(UInt64(bitPattern: now.nanoseconds))
         lastSequence = 0

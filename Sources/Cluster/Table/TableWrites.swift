@@ -204,7 +204,7 @@ extension TableReplica {
     /// Takes dots into the context.
     private mutating func claim(_ dots: DotSet) {
         context.join(dots)
-        guard configuration.mutation == .claimsBelowHighest else { return }
+        guard configuration.mutation.isOn(.claimsBelowHighest) else { return }
         dots.forEach { origin, interval in
             context.insert(min(1, interval.upperBound)...interval.upperBound, of: origin)
         }
