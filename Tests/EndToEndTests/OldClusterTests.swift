@@ -1,6 +1,6 @@
 import Foundation
 import Gossip
-import GossipTests
+import GossipFixtures
 import Model
 import NodeIO
 import Testing

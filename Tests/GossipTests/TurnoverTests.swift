@@ -1,4 +1,5 @@
 import Foundation
+import GossipFixtures
 import Model
 import Testing
 
