@@ -1,4 +1,4 @@
-/// What is asked of the figures of a membership (`Docs/Membership.md`).
+/// What is asked of the figures of a membership (`Docs/Internals/Membership.md`).
 struct MembershipAim {
     /// At most this: the median of times and loads, the worst of what is counted.
     let limit: Double

@@ -3,7 +3,7 @@
 ///
 /// Kept in sorted chunks: keys that rise, as identifiers ordered by time do, are appended, and
 /// fill their chunks. A lookup takes two binary searches. Public, so that it is compiled for its keys
-/// and values where it is used (`Docs/Decisions/0014`).
+/// and values where it is used (`Docs/Internals/Decisions/0014`).
 public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Sendable>: Sendable {
     /// Neighbours, in order of their keys.
     @usableFromInline

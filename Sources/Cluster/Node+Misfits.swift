@@ -58,6 +58,6 @@ extension Node {
                     .warning,
                     "the cluster has admitted \(count) nodes, and admits \(Membership.admittedMax) in its "
                         + "whole life, former members included: found a new one before then "
-                        + "(Docs/Membership.md)")))
+                        + "(Docs/Internals/Membership.md)")))
     }
 }

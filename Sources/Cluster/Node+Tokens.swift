@@ -101,7 +101,7 @@ extension Refusal {
             self.init(
                 .overloaded,
                 "the cluster has admitted \(Membership.admittedMax) nodes, and can't admit more: former "
-                    + "members count, too; found a new cluster (Docs/Membership.md)")
+                    + "members count, too; found a new cluster (Docs/Internals/Membership.md)")
         case .malformed:
             self.init(.invalid, "the seed could not read this node's description of itself")
         }

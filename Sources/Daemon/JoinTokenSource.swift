@@ -2,7 +2,7 @@ import Glibc
 import NodeIO
 import Secrets
 
-/// Where `daemon join` finds its token (`Docs/Decisions/0033`).
+/// Where `daemon join` finds its token (`Docs/Internals/Decisions/0033`).
 enum JoinTokenSource: Equatable, Sendable {
     /// The option `token`, wherever it stood.
     case text(String)

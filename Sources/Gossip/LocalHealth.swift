@@ -24,7 +24,7 @@ struct LocalHealth: Hashable, Sendable {
     ///
     /// Helpers that say nothing at all are a sign that this node's own link is bad. When all of them
     /// say that they did not reach the target either, it is as good as an answer shows it to be; in
-    /// Lifeguard that counts for nothing (`Docs/Decisions/0036`).
+    /// Lifeguard that counts for nothing (`Docs/Internals/Decisions/0036`).
     mutating func probeFailed(nacksExpected: Int, nacks: Int) {
         guard nacksExpected > 0 else { return degrade(by: 1) }
         if nacks < nacksExpected { degrade(by: nacksExpected - nacks) } else { improve() }

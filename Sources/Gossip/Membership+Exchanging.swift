@@ -41,7 +41,7 @@ extension Membership {
     /// in pages of bounded size, of which none hangs on a later one.
     ///
     /// Those who have left come last, each with all that is known of it on one page
-    /// (`Docs/Decisions/0038`).
+    /// (`Docs/Internals/Decisions/0038`).
     func viewPages(beginningWith first: [Admission]) -> [[Rumour]] {
         let sent = Set(first.map(\.nodeKey.id))
         let admitted = (ring?.admissions ?? []).map { (node: $0.nodeKey.id, admission: $0) }

@@ -53,7 +53,7 @@ extension Membership {
     }
 
     /// Answers a member's first probe without a challenge, if neither has anything to tell the other;
-    /// returns whether that was so (`Docs/Decisions/0034`).
+    /// returns whether that was so (`Docs/Internals/Decisions/0034`).
     ///
     /// It may be a recording, so nothing of it is believed. The answer is as large as the probe, and goes
     /// to where the member is known to be.

@@ -48,7 +48,7 @@ extension Membership {
     /// This node's accusations of some members that died lately, for a probe that has no news.
     ///
     /// Fingerprints do not show who has missed a death. Its own probes do, but only within two rounds
-    /// (SWIM §4.3): half an hour among a thousand. Source: `Docs/Decisions/0036`.
+    /// (SWIM §4.3): half an hour among a thousand. Source: `Docs/Internals/Decisions/0036`.
     mutating func drawReminders() -> [Rumour] {
         let twoRounds = configuration.probeInterval * (2 * livingCount)
         let lately = table.dead.compactMap { node in

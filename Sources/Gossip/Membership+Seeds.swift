@@ -1,6 +1,6 @@
 package import Model
 
-/// Finds members whose stored addresses are all out of date (`Docs/Decisions/0041`).
+/// Finds members whose stored addresses are all out of date (`Docs/Internals/Decisions/0041`).
 extension Membership {
     /// Sets the addresses to contact while members are missing; they are not stored.
     package mutating func useSeeds(_ addresses: [PeerAddress]) {

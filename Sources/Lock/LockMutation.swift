@@ -2,7 +2,7 @@ import Model
 
 /// Rules of the lock that tests break one by one: each must be noticed.
 ///
-/// `Docs/Safety.md` names the schedule that breaks without each rule.
+/// `Docs/Internals/Safety.md` names the schedule that breaks without each rule.
 package enum LockMutation: String, MutationSwitch {
     // MARK: The table
 

@@ -3,7 +3,7 @@ import Raft
 
 /// The lock of one node: its claims and lease, and its part in the log when it is a member of it.
 ///
-/// Source: `Docs/Safety.md`; leases after Gray and Cheriton, "Leases" (SOSP 1989); renewals are reads in
+/// Source: `Docs/Internals/Safety.md`; leases after Gray and Cheriton, "Leases" (SOSP 1989); renewals are reads in
 /// the sense of Ongaro's thesis, section 6.4.
 package struct LockNode: Sendable {
     let id: NodeID

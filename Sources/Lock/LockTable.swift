@@ -2,7 +2,7 @@ import Model
 
 /// The replicated state of the lock: the same on every voter that has applied the same entries.
 ///
-/// Rules, each with its schedule in `Docs/Safety.md`: a claim's token is the index of the entry
+/// Rules, each with its schedule in `Docs/Internals/Safety.md`: a claim's token is the index of the entry
 /// that granted it, and so larger than every earlier one; only the expiry of a session, or its
 /// holder, opens what it holds; the first close stands; what is collected stays collected.
 struct LockTable: Hashable, Sendable {

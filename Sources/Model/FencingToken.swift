@@ -1,6 +1,6 @@
 /// Proof of a claim: strictly larger for each new claim on a task, and never granted twice.
 ///
-/// Source: `Docs/Safety.md`, rule "Token"; Kleppmann, "How to do distributed locking" (2016).
+/// Source: `Docs/Internals/Safety.md`, rule "Token"; Kleppmann, "How to do distributed locking" (2016).
 public struct FencingToken: Hashable, Comparable, Sendable, CustomStringConvertible {
     // In this order, what follows a token in memory begins right behind it.
     /// The index of the log entry that granted the claim.

@@ -3,7 +3,7 @@ import Testing
 
 /// Documents that name tests name such as there are.
 @Suite struct DocumentedTests {
-    @Test(arguments: ["Docs/Security.md"])
+    @Test(arguments: ["Docs/Internals/Security.md"])
     func `every test that a document names exists`(path: String) throws {
         let text = try String(
             contentsOf: SourceTree.root.appendingPathComponent(path), encoding: .utf8)

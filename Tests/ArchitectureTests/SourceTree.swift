@@ -9,6 +9,12 @@ struct SourceFile: Sendable, CustomTestStringConvertible {
 
     var testDescription: String { path }
 
+    /// The target and the file's name without subfolders or extension, as in `Gossip/Envelope`.
+    var moduleAndName: String {
+        let parts = path.dropLast(".swift".count).split(separator: "/")
+        return "\(parts[1])/\(parts[parts.count - 1])"
+    }
+
     /// The modules that the file imports.
     var imports: [String] {
         lines.compactMap { line in

@@ -4,7 +4,7 @@ import Testing
 @testable import Lock
 @testable import Raft
 
-/// Leases, schedule by schedule; `Docs/Safety.md` names the rule that each one tests.
+/// Leases, schedule by schedule; `Docs/Internals/Safety.md` names the rule that each one tests.
 @Suite struct LeaseScheduleTests {
     private static let task = LockBench.task(1)
     /// The profile's lease, and how long holder and leader take it to be.

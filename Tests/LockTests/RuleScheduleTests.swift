@@ -3,7 +3,7 @@ import Testing
 
 @testable import Lock
 
-/// Every rule of the lock has a schedule that breaks without it; `Docs/Safety.md` lists them.
+/// Every rule of the lock has a schedule that breaks without it; `Docs/Internals/Safety.md` lists them.
 @Suite struct RuleScheduleTests {
     @Test(arguments: LockMutation.allCases)
     func `a rule holds in its schedule, and the schedule notices when it is broken`(

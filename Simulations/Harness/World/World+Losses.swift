@@ -55,7 +55,7 @@ extension World {
 
     /// An old copy of a disk comes back; when there is none, one is made.
     ///
-    /// The assumption that `Docs/Safety.md` names is kept: for a while nothing else goes wrong, so
+    /// The assumption that `Docs/Internals/Safety.md` names is kept: for a while nothing else goes wrong, so
     /// that a voter hears from others what it has forgotten.
     func rollBack(_ machine: Machine) -> Bool {
         guard let copy = machine.backup else {

@@ -8,7 +8,7 @@ package import Model
 /// fingerprints of the records finds. A context takes in a dot once what it stands for is on disk.
 ///
 /// Source: Almeida et al. 2018 for deltas; Enes et al. (arXiv 1803.02750) for passing on only what
-/// changed the own state; Meyer 2023 for comparing ranges (`Docs/Decisions/0008`).
+/// changed the own state; Meyer 2023 for comparing ranges (`Docs/Internals/Decisions/0008`).
 package struct TableReplica: Sendable {
     let node: NodeID
     let configuration: TableConfiguration
