@@ -2,25 +2,37 @@
 import Glibc
 import PackageDescription
 
+/// The part of the package to build; the scripts set it (`HANDBOOK.md`, "Building and testing").
+///
+/// - Unset: everything.
+/// - `shipped`: the programs of a node, the benchmarks, and their tests, without mutation switches.
+/// - `core`: the pure core, the simulator, and their tests. This needs no network library.
+/// - The name of a target: that target and its dependencies.
+let part = Context.environment["MAGPIE_BUILD"]
+
 /// Settings that every Swift target shares: warnings are errors, imports are internal.
-let settings: [SwiftSetting] = [
-    .swiftLanguageMode(.v6),
-    .enableUpcomingFeature("ExistentialAny"),
-    .enableUpcomingFeature("InternalImportsByDefault"),
-    .enableUpcomingFeature("MemberImportVisibility"),
-    .treatAllWarnings(as: .error),
-    .define("MUTATIONS"),
-]
+let settings: [SwiftSetting] =
+    [
+        .swiftLanguageMode(.v6),
+        .enableUpcomingFeature("ExistentialAny"),
+        .enableUpcomingFeature("InternalImportsByDefault"),
+        .enableUpcomingFeature("MemberImportVisibility"),
+        .treatAllWarnings(as: .error),
+    ] + (part == "shipped" ? [] : [.define("MUTATIONS")])
 
 func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(name: name, dependencies: dependencies, swiftSettings: settings)
 }
 
+/// A test target.
+///
+/// Test code is never optimised: that would take longer than it saves when the tests run.
 func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [])
     -> Target
 {
     .testTarget(
-        name: name, dependencies: dependencies, exclude: exclude, swiftSettings: settings)
+        name: name, dependencies: dependencies, exclude: exclude,
+        swiftSettings: settings + [.unsafeFlags(["-Onone"])])
 }
 
 /// Has each start read kilobytes of relocations instead of megabytes, where the C library's loader can.
@@ -262,3 +274,45 @@ let package = Package(
             ]),
     ]
 )
+
+// MARK: Building a part
+
+/// The targets that make up the part `core`, with their dependencies.
+///
+/// All others make up the part `shipped`, so every test target is in exactly one of the two.
+let coreRoots: Set = [
+    "ModelTests", "CRDTTests", "GossipTests", "RaftTests", "LockTests", "ClusterTests",
+    "SimulationTests", "ArchitectureTests", "LatticeLaws", "SimulationHarness", "Simulate",
+    "SimulateProgram",
+]
+
+/// Drops the targets, products and libraries that the targets named `roots` do not need.
+func keepOnly(_ roots: Set<String>, of package: Package) {
+    var needed = roots
+    var libraries: Set<String> = []
+    var pending = Array(roots)
+    while let name = pending.popLast() {
+        for dependency in package.targets.first(where: { $0.name == name })?.dependencies ?? [] {
+            if case .productItem(_, let library?, _, _) = dependency { libraries.insert(library) }
+            if case .byNameItem(let target, _) = dependency, needed.insert(target).inserted {
+                pending.append(target)
+            }
+        }
+    }
+    package.targets.removeAll { !needed.contains($0.name) }
+    package.products.removeAll {
+        ($0 as? Product.Executable)?.targets.allSatisfy(needed.contains) != true
+    }
+    package.dependencies.removeAll { dependency in
+        guard case .sourceControl(_, let url, _) = dependency.kind else { return false }
+        return !libraries.contains { url.hasSuffix("/\($0)") }
+    }
+}
+
+switch part {
+case nil: break
+case "shipped": keepOnly(Set(package.targets.map(\.name)).subtracting(coreRoots), of: package)
+case "core": keepOnly(coreRoots, of: package)
+case "SimulationTests": keepOnly(["SimulationTests", "SimulateProgram"], of: package)
+case let target?: keepOnly([target], of: package)
+}

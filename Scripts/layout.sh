@@ -6,7 +6,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 # Builds the programs of a node and prints the directory that holds them.
 build_programs() {
     "$root/Scripts/build" "${MAGPIE_PROGRAMS[@]}" >&2 || return
-    swift build --package-path "$root" "${tested[@]}" --show-bin-path
+    printf '%s\n' "$release"
 }
 
 # lay_out PROGRAMS PREFIX DIRECTORY: writes into DIRECTORY the files that will be used from PREFIX.

@@ -22,14 +22,61 @@ MAGPIE_PROGRAMS=(daemon client magpie-launch magpie-guard)
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
-# How all is built that Scripts/demo, Scripts/test and Scripts/check run: once, and as it ships, but that
-# tests may see more. Most of the work are simulations, which take several times as long without optimisation.
-# The last two have the compiler name types by their code, not by text that each start would look up again:
-# a sixth of a daemon's.
-tested=(
-    -c release -Xswiftc -enable-testing
+# Where Scripts/build and Scripts/test put the optimised programs.
+release=$root/.build/release
+
+# The flags of every optimised build, so the programs that are tested are the ones that ship. Installed programs are
+# stripped, so debug information would only slow the build. The last flag shortens a daemon's start by a sixth.
+optimised=(
+    -c release -debug-info-format none --disable-index-store -Xswiftc -enable-testing
     -Xswiftc -Xfrontend -Xswiftc -disable-concrete-type-metadata-mangled-name-accessors
 )
+
+# build_shipped FLAGS: runs `swift build` on the programs of a node, which have no mutation switches.
+build_shipped() {
+    MAGPIE_BUILD=shipped swift build --package-path "$root" "$@"
+}
+
+# part_package PART: prints the directory in which a part of the package (see Package.swift) is built.
+#
+# It holds links to this checkout, so each part has its own build products and its own list of libraries.
+part_package() {
+    local package=$root/.build/parts/$1/magpie entry
+    mkdir -p "$package"
+    for entry in "$root"/*; do
+        [[ $entry == */Package.resolved || -L $package/${entry##*/} ]] || ln -s "../../../../${entry##*/}" "$package/"
+    done
+    printf '%s\n' "$package"
+}
+
+# build_part PART FLAGS: runs `swift build` on a part of the package.
+build_part() {
+    MAGPIE_BUILD=$1 swift build --package-path "$(part_package "$1")" "${@:2}"
+}
+
+# link_simulator CONFIGURATION: makes the core's `simulate` appear beside the programs of a node.
+link_simulator() {
+    local target
+    target=$(basename "$(dirname "$(readlink "$(part_package core)/.build/$1")")")
+    mkdir -p "$root/.build/$target/$1"
+    [ -L "$root/.build/$1" ] || ln -s "$target/$1" "$root/.build/$1"
+    ln -sf "../../parts/core/magpie/.build/$1/simulate" "$root/.build/$1/"
+}
+
+# run_tests DIRECTORY ARGUMENTS: runs the tests that were built into DIRECTORY. Exits with 69 if none matches.
+run_tests() {
+    env --default-signal "$1/magpiePackageTests.xctest" --testing-library swift-testing "${@:2}"
+}
+
+# phase NAME COMMAND: runs one step of a long script, and prints how long it took.
+phase() {
+    local began=$SECONDS line
+    echo "== $1"
+    attend "${@:2}"
+    printf -v line '%3d min %02d s  %s' $(((SECONDS - began) / 60)) $(((SECONDS - began) % 60)) "$1"
+    echo "== $line"
+    [ -z "${MAGPIE_PHASE_TIMES:-}" ] || echo "$line" >>"$MAGPIE_PHASE_TIMES"
+}
 
 fail() {
     printf '%s: %s\n' "$(basename "$0")" "$1" >&2
