@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The files of an installation, shared by Scripts/install and Scripts/package. Sourced, not run.
+# The files of an installation, shared by Scripts/install, Scripts/package and Scripts/reference. Sourced, not run.
 # shellcheck source=Scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -7,6 +7,30 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 build_programs() {
     "$root/Scripts/build" "${MAGPIE_PROGRAMS[@]}" >&2 || return
     swift build --package-path "$root" "${tested[@]}" --show-bin-path
+}
+
+# render_help PROGRAM markdown|man: prints the program's reference page.
+render_help() {
+    local version='' date
+    [ "$2" != man ] || version=$("$1" --version) || return
+    date=$(date --utc --date="@${SOURCE_DATE_EPOCH:-$(date +%s)}" +%F) || return
+    env -i "$1" --experimental-dump-help |
+        jq --raw-output --arg format "$2" --arg version "$version" --arg date "$date" \
+            --from-file "$root/Packaging/reference.jq"
+}
+
+# lay_out_help PROGRAMS PREFIX DIRECTORY: writes the man pages and the shell completions.
+lay_out_help() {
+    local programs=$1 prefix=$2 share=$3/share program zsh=zsh/site-functions
+    # Debian's zsh searches site-functions below /usr/local only.
+    [[ $prefix != /usr || ! -e /etc/debian_version ]] || zsh=zsh/vendor-completions
+    install -d -m 755 "$share"/{man/man1,bash-completion/completions,"$zsh",fish/vendor_completions.d}
+    for program in daemon client; do
+        render_help "$programs/$program" man | gzip -9n >"$share/man/man1/$program.1.gz"
+        "$programs/$program" --generate-completion-script bash >"$share/bash-completion/completions/$program"
+        "$programs/$program" --generate-completion-script zsh >"$share/$zsh/_$program"
+        "$programs/$program" --generate-completion-script fish >"$share/fish/vendor_completions.d/$program.fish"
+    done
 }
 
 # lay_out PROGRAMS PREFIX DIRECTORY: writes into DIRECTORY the files that will be used from PREFIX.
@@ -21,6 +45,7 @@ lay_out() {
     done
     ln -s ../lib/magpie/daemon ../lib/magpie/client "$directory/bin/"
     install -m 644 "$root/LICENSE" "$directory/share/doc/magpie/copyright"
+    lay_out_help "$programs" "$prefix" "$directory"
 
     # In a unit, % starts a specifier and a space ends the path.
     local daemon=${prefix//%/%%}/bin/daemon
