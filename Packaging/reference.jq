@@ -119,8 +119,12 @@ def hex: [4096, 256, 16, 1] as $places | . as $code
 
 # Escapes what roff would interpret or typeset as another character, so that examples can be copied.
 def roff_text:
-    {"\\": "\\e", "-": "\\-", "'": "\\(aq", "\"": "\\(dq", "`": "\\(ga", "~": "\\(ti", "^": "\\(ha"} as $escapes
-    | [explode[] | if . > 126 then "\\[u\(hex)]" else [.] | implode | $escapes[.] // . end] | add // "";
+    {"\\": "\\e", "-": "\\-", "'": "\\(aq", "\"": "\\(dq", "`": "\\(ga", "~": "\\(ti", "^": "\\(ha",
+     # An ASCII terminal would drop it.
+     "…": "..."} as $escapes
+    | [explode[] | ([.] | implode) as $character
+       | $escapes[$character] // if . > 126 then "\\[u\(hex)]" else $character end]
+    | add // "";
 
 # A line that starts with a dot would be a request.
 def roff_line: if startswith(".") then "\\&" + . else . end;

@@ -47,6 +47,75 @@ import Testing
         }
     }
 
+    @Test(
+        .enabled(if: InstallTests.has("man", "mandoc"), "needs man and mandoc"),
+        arguments: [("client", "--max-attempts"), ("daemon", "--allow-volume")])
+    func `man shows an installed page, and mandoc finds no fault in it`(
+        program: String, option: String
+    ) async throws {
+        try await Checkout.withScratchDirectory { prefix in
+            try await install(in: prefix.path)
+            // man derives its search path from PATH.
+            let page = try await run(["man", "--warnings", program], with: prefix)
+            #expect(page.code == 0 && page.errors.isEmpty, "\(page.errors)")
+            #expect(page.output.contains(option))
+            let lint = try await run(
+                ["mandoc", "-Tlint", "\(prefix.path)/share/man/man1/\(program).1.gz"], with: prefix)
+            #expect(lint.code == 0 && lint.output.isEmpty, "\(lint.output)\(lint.errors)")
+        }
+    }
+
+    @Test func `bash completes subcommands, options and values`() async throws {
+        let script = """
+            source "$HOME/share/bash-completion/completions/$1"
+            read -r _ function _ < <(complete -p "$1" | grep -o -- '-F .*')
+            COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
+            "$function" "$1" "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"
+            echo "${COMPREPLY[@]}"
+            """
+        try await Checkout.withScratchDirectory { prefix in
+            try await install(in: prefix.path)
+            for (typed, completion) in [
+                ("daemon rot", "rotate-key"), ("client run --mem", "--memory"),
+                ("client run --pull al", "always"),
+            ] {
+                let words = typed.components(separatedBy: " ")
+                let result = try await run(["bash", "-c", script, "bash"] + words, with: prefix)
+                #expect(result.output == completion + "\n", "\(typed): \(result.errors)")
+            }
+        }
+    }
+
+    @Test(.enabled(if: InstallTests.has("fish", "zsh"), "needs fish and zsh"))
+    func `fish completes an option, and zsh loads its completions`() async throws {
+        try await Checkout.withScratchDirectory { prefix in
+            try await install(in: prefix.path)
+            let fish = """
+                set fish_complete_path ~/share/fish/vendor_completions.d
+                complete -C 'client run --mem'; complete -C 'daemon rot'
+                """
+            let offers = try await run(["fish", "--no-config", "-c", fish], with: prefix)
+            #expect(offers.output.hasPrefix("--memory\t"), "\(offers.errors)")
+            #expect(offers.output.contains("\nrotate-key\t"), "\(offers.errors)")
+            let zsh = """
+                fpath=(~/share/zsh/site-functions $fpath); autoload compinit; compinit -D -u
+                autoload +X _client _daemon && echo $_comps[client] $_comps[daemon]
+                """
+            let loaded = try await run(["zsh", "-fc", zsh], with: prefix)
+            #expect(loaded.output == "_client _daemon\n", "\(loaded.errors)")
+        }
+    }
+
+    private static func has(_ tools: String...) -> Bool {
+        tools.allSatisfy { FileManager.default.isExecutableFile(atPath: "/usr/bin/\($0)") }
+    }
+
+    /// Runs a command as a user whose home directory is the prefix.
+    private func run(_ command: [String], with prefix: URL) async throws -> ProgramResult {
+        let environment = ["HOME=\(prefix.path)", "PATH=\(prefix.path)/bin:/usr/bin:/bin"]
+        return try await Program.run("/usr/bin/env", ["-i"] + environment + command)
+    }
+
     private func reinstall(under node: TestNode, in prefix: String) async throws {
         func client(_ arguments: String...) async throws -> String {
             let result = try await Program.run(

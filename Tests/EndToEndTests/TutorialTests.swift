@@ -1,0 +1,113 @@
+import Foundation
+import Testing
+
+/// Runs the commands of `Docs/Tutorial.md` and compares their output with the page.
+@Suite struct TutorialTests {
+    @Test(.enabled(if: TestCluster.canRunContainers, "the tutorial needs root"))
+    func `every command of the tutorial prints what the page shows`() async throws {
+        let page = try String(contentsOfFile: Checkout.path("Docs/Tutorial.md"), encoding: .utf8)
+        let steps = TutorialStep.all(in: page)
+        try #require(!steps.isEmpty)
+        try #require(steps.count == page.matches(of: /\n\s*\$\s/).count, "a command would not run")
+        let result = try await play(steps)
+        #expect(result.code == 0, "\(result.errors)")
+    }
+
+    @Test(
+        .enabled(if: TestCluster.canRunContainers, "a network namespace needs root"),
+        arguments: ["$ echo two\none", "$ echo one; echo two\non…", "$ echo one", "$ false"])
+    func `wrong output or a failing command is noticed`(block: String) async throws {
+        let result = try await play(TutorialStep.all(in: "```console\n\(block)\n```"))
+        #expect(result.code == 1 && result.errors.contains("does not match the page"))
+    }
+
+    /// Types the steps into one shell.
+    ///
+    /// The shell has a network of its own, so the page's fixed ports are free and no registry is in
+    /// reach. The time limit only bounds a failing test.
+    private func play(_ steps: [TutorialStep]) async throws -> ProgramResult {
+        var result: ProgramResult?
+        try await Checkout.withScratchDirectory { scratch in
+            let shell = [
+                "-i", "PATH=\(Program.folder.path):/usr/sbin:/usr/bin:/sbin:/bin",
+                "HOME=\(scratch.path)", "TMPDIR=\(scratch.path)",
+                "MAGPIE_SCRIPT=\(ProcessInfo.processInfo.environment["MAGPIE_SCRIPT"] ?? "")",
+                "timeout", "--kill-after=60", "300", "unshare", "--net", "bash", "-c",
+                TutorialTests.player, "tutorial",
+            ]
+            let arguments = steps.flatMap { [$0.command, $0.pattern, $0.onlyReads ? "60" : "0"] }
+            result = try await Program.run("/usr/bin/env", shell + arguments)
+            #expect(Leftovers.find(mentioning: scratch.path, groups: []) == [])
+        }
+        return try #require(result)
+    }
+
+    /// Takes three arguments for each step: the command, the pattern, and the seconds to retry for.
+    private static let player = #"""
+        clean_up() {
+            kill $(jobs -pr) 2>/dev/null
+            wait
+            for key in "$TMPDIR"/*/*/node.key; do
+                [ ! -e "$key" ] || daemon purge --data-dir "${key%/*}"
+            done
+        }
+        trap clean_up EXIT
+        trap 'echo "timed out in: $1" >&2; exit 1' TERM
+        cd "$TMPDIR" && ip link set lo up || exit
+        while [ $# -gt 0 ]; do
+            deadline=$((SECONDS + $3))
+            until eval "$1" >"$TMPDIR/out" 2>"$TMPDIR/err" && [[ $(<"$TMPDIR/out") =~ $2 ]]; do
+                if [ "$SECONDS" -ge "$deadline" ]; then
+                    printf 'this failed or does not match the page: %s\n' "$1"
+                    tail -n 20 "$TMPDIR"/{out,err} "$TMPDIR"/*/*.log
+                    exit 1
+                fi >&2
+                sleep 0.2
+            done
+            shift 3
+        done
+        """#
+}
+
+/// One command of a `console` block, and the standard output that the page shows for it.
+private struct TutorialStep {
+    var command: String
+    var output: [String] = []
+
+    static func all(in page: String) -> [TutorialStep] {
+        var steps: [TutorialStep] = []
+        var isInBlock = false
+        for line in page.components(separatedBy: "\n") {
+            if line.hasPrefix("```") {
+                isInBlock = line == "```console"
+            } else if isInBlock, line.hasPrefix("$ ") {
+                steps.append(TutorialStep(command: String(line.dropFirst(2))))
+            } else if isInBlock, let last = steps.indices.last {
+                if steps[last].command.hasSuffix("\\") {
+                    steps[last].command += "\n" + line
+                } else {
+                    steps[last].output.append(line)
+                }
+            }
+        }
+        return steps
+    }
+
+    /// Whether a reader may repeat the command until it shows the expected state.
+    var onlyReads: Bool {
+        ["grep ", "client nodes", "client list", "client logs", "client why"]
+            .contains(where: command.hasPrefix)
+    }
+
+    /// The output as a POSIX regular expression.
+    ///
+    /// `…` matches any text within a line, and columns may have any width.
+    var pattern: String {
+        let lines = output.map { line in
+            line.replacing(/[\\.\[(){}*+?|^$]/) { "\\\($0.output)" }
+                .replacing(/\ *…\ */, with: "[^\n]*")
+                .replacing(/\ +/, with: " +")
+        }
+        return "^\(lines.joined(separator: "\n"))$"
+    }
+}
