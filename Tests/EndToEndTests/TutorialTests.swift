@@ -101,12 +101,13 @@ private struct TutorialStep {
 
     /// The output as a POSIX regular expression.
     ///
-    /// `…` matches any text within a line, and columns may have any width.
+    /// `…` matches any text within a line, columns may have any width, and any voter may lead.
     var pattern: String {
         let lines = output.map { line in
             line.replacing(/[\\.\[(){}*+?|^$]/) { "\\\($0.output)" }
                 .replacing(/\ *…\ */, with: "[^\n]*")
                 .replacing(/\ +/, with: " +")
+                .replacing(/leader|voter/, with: "(leader|voter)")
         }
         return "^\(lines.joined(separator: "\n"))$"
     }
