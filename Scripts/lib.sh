@@ -3,7 +3,7 @@
 # Debian packages; Docs/Dependencies.md says what each is for.
 # What a node needs to pull images and run tasks. These are also the Debian package's dependencies.
 MAGPIE_NODE_PACKAGES=(crun conmon golang-github-containers-common skopeo ca-certificates xz-utils zstd)
-MAGPIE_BUILD_PACKAGES=(libsodium-dev libseccomp-dev libsqlite3-dev binutils)
+MAGPIE_BUILD_PACKAGES=(libsodium-dev libseccomp-dev libsqlite3-dev binutils jq:jq)
 # What the demo and the tests cannot do without.
 MAGPIE_PACKAGES=(
     "${MAGPIE_BUILD_PACKAGES[@]}" "${MAGPIE_NODE_PACKAGES[@]}"
@@ -12,7 +12,7 @@ MAGPIE_PACKAGES=(
 
 # What only some tests need. PACKAGE:PROGRAM is not installed where /usr/bin/PROGRAM exists already.
 MAGPIE_TEST_PACKAGES=(
-    podman uidmap chromium mmdebstrap dnsmasq-base jq:jq curl:curl
+    podman uidmap chromium mmdebstrap dnsmasq-base curl:curl man-db:man mandoc:mandoc zsh:zsh fish:fish
     g++:g++ python3:python3 nodejs:node maven:mvn default-jre-headless:java runc:runc
 )
 [ "$(uname -m)" != x86_64 ] || MAGPIE_TEST_PACKAGES+=(gcc-multilib)
