@@ -7,62 +7,80 @@ import SimulationHarness
 struct FairnessCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "fairness",
-        abstract: "Compare steal policies without faults; writes a CSV and a page with plots.",
-        discussion: "A study without a file: 'simulate study' varies parameters and goes on after "
-            + "interruptions.")
+        abstract: "Compare work-stealing policies on one workload, without faults.",
+        discussion: """
+            Prints a table, and writes a CSV file and an HTML report with plots. To sweep \
+            parameters or resume after an interruption, use 'simulate study'.
 
-    @Option(help: "How many nodes, 1 to 2,000.")
+            Example: simulate fairness --nodes 20 --policy proportional,central --seeds 3
+            """)
+
+    @Option(help: ArgumentHelp("Number of nodes, 1 to 2,000.", valueName: "count"))
     var nodes = 50
 
-    @Option(help: "The policies: some of \(Contender.policyNames), with commas.")
+    @Option(
+        help: ArgumentHelp(
+            "Policies to compare, separated by commas: \(Contender.policyNames). Reference "
+                + "schedulers: \(Contender.referenceNames).", valueName: "list"))
     var policy = "proportional,none,random"
 
-    @Option(help: "The share of all cores that the tasks keep busy, above 0 and below 1.")
+    @Option(
+        help: ArgumentHelp(
+            "Fraction of all cores that tasks keep busy, above 0 and below 1.",
+            valueName: "fraction"))
     var load = 0.8
 
-    @Option(help: "How many tasks; 20 per node unless given.")
+    @Option(help: ArgumentHelp("Number of tasks. Defaults to 20 per node.", valueName: "count"))
     var tasks: Int?
 
-    @Option(help: "The mean run time of a task in seconds.")
+    @Option(help: ArgumentHelp("Mean run time of a task.", valueName: "seconds"))
     var service = 8.0
 
-    @Option(help: "How many cores a node has.")
+    @Option(help: ArgumentHelp("Number of cores per node.", valueName: "count"))
     var cores = 4
 
     @Flag(help: "Give every second node twice as many cores.")
     var uneven = false
 
     @Option(
-        help:
-            "How much of the production core is driven: whole, or stealing for many nodes or tasks."
+        help: ArgumentHelp(
+            "Level of detail: whole runs the entire production core; stealing models table "
+                + "replication as a delay, for large runs.", valueName: "level")
     )
     var fidelity = Fidelity.whole
 
-    @Option(help: "The seed; tasks and their times follow from it.")
+    @Option(help: ArgumentHelp("Random seed. It determines the workload.", valueName: "number"))
     var seed: UInt64 = 1
 
-    @Option(help: "How many seeds, from this one on: with several, intervals are known.")
+    @Option(
+        help: ArgumentHelp(
+            "Number of consecutive seeds. Confidence intervals need at least two.",
+            valueName: "count"))
     var seeds = 1
 
-    @Option(help: "Where the files go: this path with .csv and .html appended.")
+    @Option(
+        help: ArgumentHelp("Path prefix of the .csv and .html output files.", valueName: "prefix"))
     var output = "fairness"
 
     func validate() throws {
         guard (1...2_000).contains(nodes), (1...1_024).contains(cores) else {
-            throw ValidationError("--nodes must lie between 1 and 2,000, --cores below 1,025")
+            throw ValidationError(
+                "--nodes must be between 1 and 2,000, and --cores between 1 and 1,024")
         }
         guard load > 0, load < 1, service > 0, service <= 3_600 else {
-            throw ValidationError("--load must lie between 0 and 1, --service below 3,601 s")
+            throw ValidationError(
+                "--load must be between 0 and 1 (exclusive), and --service above 0 and at most 3,600"
+            )
         }
         guard (1...1_000_000).contains(tasks ?? 1) else {
-            throw ValidationError("--tasks must lie between 1 and 1,000,000")
+            throw ValidationError("--tasks must be between 1 and 1,000,000")
         }
         guard (1...StudyPlan.seedsMax).contains(seeds) else {
-            throw ValidationError("--seeds must lie between 1 and \(StudyPlan.seedsMax)")
+            throw ValidationError("--seeds must be between 1 and \(StudyPlan.seedsMax)")
         }
         let folder = URL(fileURLWithPath: output + ".csv").deletingLastPathComponent().path
         guard FileManager.default.isWritableFile(atPath: folder) else {
-            throw ValidationError("--output: nothing can be written to \(folder)")
+            throw ValidationError("--output: directory \(folder) is missing or not writable")
         }
         _ = try policies()
     }
@@ -101,7 +119,7 @@ struct FairnessCommand: AsyncParsableCommand {
         study.fidelity = fidelity
         if uneven { study.sizes = [1, 2] }
         var plan = StudyPlan(
-            title: "How fairly do magpies steal?", question: question(study),
+            title: "Work-stealing policies compared", question: question(study),
             policies: try policies().map { StudyPlan.Setting(name: $0.text, value: $0.text) },
             measures: StudyFile.usualMeasures, command: command(study))
         plan.parameters = FairnessStudy.parameters.compactMap { parameter in
@@ -128,9 +146,9 @@ struct FairnessCommand: AsyncParsableCommand {
     private func question(_ study: FairnessStudy) -> String {
         """
         \(Format.count(study.nodeCount)) nodes with \(Format.count(study.coreCount)) cores \
-        together, kept busy to \(Format.fixed(100 * load, 0)) % by \
+        in total, loaded to \(Format.fixed(100 * load, 0)) % by \
         \(Format.count(study.taskCount)) tasks of \(Format.seconds(service)) on average, submitted \
-        at random nodes. All policies see the same tasks. One line before all cores \
+        at random nodes. All policies see the same tasks. An ideal central queue \
         (M/M/\(study.coreCount)) would wait \(Format.seconds(study.idealWaitSeconds)) on average.
         """
     }
@@ -154,12 +172,14 @@ struct FairnessCommand: AsyncParsableCommand {
         do { contenders = try [Contender](text: policy) } catch {
             throw ValidationError("--policy: \(error)")
         }
-        guard !contenders.isEmpty else { throw ValidationError("--policy names nobody") }
+        guard !contenders.isEmpty else {
+            throw ValidationError("--policy is empty; name at least one policy")
+        }
         guard contenders.count <= StudyFile.policiesMax else {
-            throw ValidationError("--policy names more than \(StudyFile.policiesMax)")
+            throw ValidationError("--policy lists more than \(StudyFile.policiesMax) policies")
         }
         for contender in contenders where !seen.insert(contender.text).inserted {
-            throw ValidationError("--policy names \(contender.text) twice")
+            throw ValidationError("--policy lists \(contender.text) twice")
         }
         return contenders
     }

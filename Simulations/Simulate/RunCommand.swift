@@ -6,14 +6,25 @@ import SimulationHarness
 /// `simulate run`: faults, then recovery, with checks at every step.
 struct RunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "run", abstract: "Run a cluster under faults and check every promise.")
+        commandName: "run",
+        abstract: "Simulate a cluster under faults and check its invariants.",
+        discussion: """
+            Injects faults while tasks run, then repairs them and waits for the cluster to \
+            converge. If an invariant is violated, prints the command that replays the run and \
+            exits with 1.
+
+            Example: simulate run --nodes 3-9 --faults crash,partition --seeds 100
+            """)
 
     @OptionGroup var options: ScenarioOptions
 
-    @Option(help: "The seed; every step follows from it.")
+    @Option(help: ArgumentHelp("Random seed. It determines the whole run.", valueName: "number"))
     var seed: UInt64 = 1
 
-    @Option(help: "How many seeds, counted up from --seed, on all cores.")
+    @Option(
+        help: ArgumentHelp(
+            "Number of consecutive seeds to run on all cores, starting at --seed.",
+            valueName: "count"))
     var seeds = 1
 
     @Flag(help: "Print every event and effect, one per line.")
@@ -21,10 +32,10 @@ struct RunCommand: AsyncParsableCommand {
 
     func validate() throws {
         guard (1...1_000_000).contains(seeds) else {
-            throw ValidationError("--seeds must lie between 1 and 1,000,000")
+            throw ValidationError("--seeds must be between 1 and 1,000,000")
         }
         guard seeds == 1 || !trace else {
-            throw ValidationError("--trace shows one seed: leave out --seeds")
+            throw ValidationError("--trace works with a single seed; remove --seeds")
         }
     }
 
@@ -56,7 +67,9 @@ struct RunCommand: AsyncParsableCommand {
         print("  the last \(trail.lines.count) lines of the trace:")
         for line in trail.lines { print("    \(line)") }
         if replayed.traceHash != report.traceHash {
-            print("  THE REPLAY DIFFERS: trace \(String(replayed.traceHash, radix: 16))")
+            print(
+                "  NOT DETERMINISTIC: the replay has trace \(String(replayed.traceHash, radix: 16))"
+            )
         }
     }
 }

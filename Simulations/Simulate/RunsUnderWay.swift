@@ -53,7 +53,7 @@ enum RunsUnderWay {
 
     /// For a signal's handler: no memory is taken, and no lock.
     private static func tell() {
-        write("ended while these were running; one of them may be why:\n")
+        write("terminated during these runs; one of them may be the cause:\n")
         for index in 0..<slotsMax {
             let count = slots[index].count.load(ordering: .acquiring)
             if count > 0 { _ = Glibc.write(STDERR_FILENO, slots[index].text, count) }

@@ -4,47 +4,63 @@ import SimulationHarness
 
 /// The options that say what a run consists of.
 struct ScenarioOptions: ParsableArguments {
-    @Option(help: "How many nodes, 1 to 200; as '3-12', so many as the seed says.")
+    @Option(
+        help: ArgumentHelp(
+            "Number of nodes, 1 to 200. With a range such as 3-12, each seed picks a number.",
+            valueName: "count"))
     var nodes = NodeCounts(lowest: 5, highest: 5)
 
-    @Option(help: "How many tasks.")
+    @Option(help: ArgumentHelp("Number of tasks, 0 to 100,000.", valueName: "count"))
     var tasks = 200
 
-    @Option(help: "Which faults: all, none, or some of \(Names.faults), separated by commas.")
+    @Option(
+        help: ArgumentHelp(
+            "Faults to inject: all, none, or a comma-separated list of \(Names.faults). With "
+                + "all, each seed uses a random subset.", valueName: "list"))
     var faults = "all"
 
-    @Option(help: "How many virtual seconds faults happen for; 30, or six leases if that is more.")
+    @Option(
+        help: ArgumentHelp(
+            "Length of the fault phase in virtual seconds. Defaults to 30, or six lease periods "
+                + "if that is longer.", valueName: "seconds"))
     var span: Int?
 
     @Option(
         name: .customLong("long-tasks"),
-        help: "The share of tasks that may outlive a lease, 0 to 1; drawn from the seed.")
+        help: ArgumentHelp(
+            "Fraction of tasks that may run longer than a lease, 0 to 1. By default the seed picks it.",
+            valueName: "fraction"))
     var longTaskShare: Double?
 
-    @Option(help: "Timing of the nodes: \(Names.profiles).")
+    @Option(help: ArgumentHelp("Timeout preset of the nodes.", valueName: "profile"))
     var profile: TimingProfile = .local
 
-    @Option(help: "What packets are signed with: \(Names.signatures).")
+    @Option(
+        help: ArgumentHelp(
+            "Signature scheme for packets. Simulated signatures are faster.", valueName: "scheme"))
     var signatures: Scenario.Signatures = .simulated
 
-    @Option(help: "Break one rule on purpose: \(Names.mutations).")
+    @Option(
+        help: ArgumentHelp(
+            "Inject a known bug to test that the checks catch it: \(Names.mutations).",
+            valueName: "name"))
     var mutation: Mutation?
 
-    @Flag(help: "Let containers outlive their guard, another rule broken on purpose.")
+    @Flag(help: "Inject a bug: containers keep running after their guard process dies.")
     var unguarded = false
 
     func validate() throws {
         guard nodes.isWithinBounds else {
-            throw ValidationError("--nodes must lie between 1 and 200")
+            throw ValidationError("--nodes must be between 1 and 200")
         }
         guard (0...100_000).contains(tasks) else {
-            throw ValidationError("--tasks must lie between 0 and 100,000")
+            throw ValidationError("--tasks must be between 0 and 100,000")
         }
         guard (1...86_400).contains(span ?? 1) else {
-            throw ValidationError("--span must lie between 1 and 86,400")
+            throw ValidationError("--span must be between 1 and 86,400")
         }
         guard (0...1).contains(longTaskShare ?? 0) else {
-            throw ValidationError("--long-tasks must lie between 0 and 1")
+            throw ValidationError("--long-tasks must be between 0 and 1")
         }
         _ = try faultKinds()
     }
@@ -80,11 +96,14 @@ struct ScenarioOptions: ParsableArguments {
         case "all": return Faults.standardKinds
         case "none": return []
         default:
-            guard !faults.isEmpty else { throw ValidationError("--faults names none: say 'none'") }
+            guard !faults.isEmpty else {
+                throw ValidationError("--faults is empty; use 'none' to inject no faults")
+            }
             return try faults.split(separator: ",", omittingEmptySubsequences: false).map { name in
                 guard let kind = FaultKind(rawValue: String(name)) else {
                     throw ValidationError(
-                        "--faults does not know '\(name)'; it knows all, none, \(Names.faults)")
+                        "--faults: unknown fault '\(name)'; use all, none, or any of \(Names.faults)"
+                    )
                 }
                 return kind
             }
@@ -123,8 +142,6 @@ struct NodeCounts: ExpressibleByArgument, CustomStringConvertible {
 /// The words that options know.
 enum Names {
     static let faults = list(FaultKind.self)
-    static let profiles = list(TimingProfile.self)
-    static let signatures = list(Scenario.Signatures.self)
     static let mutations = Mutation.all.map(\.name).joined(separator: ", ")
 
     private static func list<Word: CaseIterable & RawRepresentable>(_ type: Word.Type) -> String

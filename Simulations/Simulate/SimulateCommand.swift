@@ -8,7 +8,11 @@ package func runSimulate() async { await SimulateCommand.main() }
 struct SimulateCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "simulate",
-        abstract: "Runs the production core on virtual networks, disks and clocks.",
+        abstract: "Run Magpie's production core on simulated networks, disks and clocks.",
+        discussion: """
+            Simulations run in virtual time and start no containers. The same seed and options \
+            always give the same run.
+            """,
         subcommands: [
             RunCommand.self, SoakCommand.self, FairnessCommand.self, StudyCommand.self,
             ValidateCommand.self, SwimCommand.self,

@@ -6,34 +6,38 @@ import SimulationHarness
 struct SoakCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "soak",
-        abstract: "Run thousands of seeds on all cores; a summary at the end, as JSON when asked.",
+        abstract: "Run thousands of fault simulations on all cores and print a summary.",
         discussion: """
-            Prints each failing seed with the command that plays it again, and now and then how far it
-            is. To go on after an interruption, begin with the seed that the last line of progress
-            names.
+            Prints progress, and each failing seed with the command that replays it. Exits with 1 \
+            if any seed fails. To resume after an interruption, use the --from and --seeds values \
+            in the last progress line.
+
+            Example: simulate soak --seeds 10000 --json soak.json
             """)
 
     @OptionGroup var options: ScenarioOptions
 
-    @Option(help: "How many seeds.")
+    @Option(help: ArgumentHelp("Number of seeds to run.", valueName: "count"))
     var seeds = 10_000
 
-    @Option(name: .customLong("from"), help: "The first seed.")
+    @Option(name: .customLong("from"), help: ArgumentHelp("First seed.", valueName: "seed"))
     var first: UInt64 = 1
 
     @Flag(name: .customLong("stop"), help: "Stop at the first failure.")
     var stopsAtFailure = false
 
-    @Option(name: .customLong("json"), help: "Where the summary goes, as JSON.")
+    @Option(
+        name: .customLong("json"),
+        help: ArgumentHelp("Write the summary to this file as JSON.", valueName: "file"))
     var path: String?
 
     func validate() throws {
         guard (1...100_000_000).contains(seeds) else {
-            throw ValidationError("--seeds must lie between 1 and 100,000,000")
+            throw ValidationError("--seeds must be between 1 and 100,000,000")
         }
         let folder = path.map { URL(fileURLWithPath: $0).deletingLastPathComponent().path }
         guard folder.map(FileManager.default.isWritableFile(atPath:)) ?? true else {
-            throw ValidationError("--json: nothing can be written to \(folder ?? "")")
+            throw ValidationError("--json: directory \(folder ?? "") is missing or not writable")
         }
     }
 
@@ -56,7 +60,7 @@ struct SoakCommand: AsyncParsableCommand {
             print("  \(name): \(count.incidents) times in \(count.runs) runs")
         }
         print(
-            "  a minority stayed away in \(tally.minorities) runs; \(tally.entriesCompared) "
+            "  a minority stayed offline in \(tally.minorities) runs; \(tally.entriesCompared) "
                 + "committed entries compared")
         print(tally.text)
         if let path { try Data(tally.json.utf8).write(to: URL(fileURLWithPath: path)) }

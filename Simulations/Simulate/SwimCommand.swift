@@ -5,36 +5,46 @@ import SimulationHarness
 struct SwimCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swim",
-        abstract: "Compare detection, spreading, load and false alarms with what theory says.",
+        abstract: "Compare the membership protocol with SWIM theory.",
         discussion: """
-            All nodes run the production core (profile lan) in virtual time. Ends with 1 when a figure \
-            is off by more than a tenth, and not by chance.
+            Measures failure detection time, dissemination time, packet load and false positives. \
+            Every node runs the production code with the lan profile. Exits with 1 if a result \
+            differs from theory by more than 10% and sampling error does not explain it.
+
+            Example: simulate swim --nodes 200 --events 20 --only joins,failures
             """)
 
-    @Option(help: "How many nodes, 8 to 10,000.")
+    @Option(help: ArgumentHelp("Number of nodes, 8 to 10,000.", valueName: "count"))
     var nodes = 1_000
 
-    @Option(help: "The seed; the same seed prints the same table.")
+    @Option(
+        help: ArgumentHelp("Random seed. The same seed prints the same table.", valueName: "number")
+    )
     var seed: UInt64 = 1
 
-    @Option(help: "How many nodes join, leave and fail, of each kind; 2 to 1,000.")
+    @Option(
+        help: ArgumentHelp(
+            "Number of joins, of leaves and of failures: 2 to 1,000, and under half of --nodes.",
+            valueName: "count"))
     var events = 5
 
-    @Option(help: "Only these parts, separated by commas: \(SwimCommand.names).")
+    @Option(
+        help: ArgumentHelp(
+            "Run only these parts, separated by commas: \(SwimCommand.names).", valueName: "list"))
     var only: String?
 
-    @Option(name: .shortAndLong, help: "table or json.")
+    @Option(name: .shortAndLong, help: ArgumentHelp("Output format.", valueName: "format"))
     var output = SwimFormat.table
 
     private static let names = SwimStudy.Part.allCases.map(\.rawValue).joined(separator: ", ")
 
     func validate() throws {
         guard (8...10_000).contains(nodes) else {
-            throw ValidationError("--nodes must lie between 8 and 10,000")
+            throw ValidationError("--nodes must be between 8 and 10,000")
         }
         guard (2...1_000).contains(events), events < nodes / 2 else {
             throw ValidationError(
-                "--events must lie between 2 and 1,000, and below half of the nodes")
+                "--events must be between 2 and 1,000, and less than half of --nodes")
         }
         _ = try parts()
     }
@@ -57,7 +67,7 @@ struct SwimCommand: AsyncParsableCommand {
         return try only.split(separator: ",", omittingEmptySubsequences: false).map { word in
             guard let part = SwimStudy.Part(rawValue: String(word)) else {
                 throw ValidationError(
-                    "--only does not know '\(word)'; it knows \(SwimCommand.names)")
+                    "--only: unknown part '\(word)'; use any of \(SwimCommand.names)")
             }
             return part
         }

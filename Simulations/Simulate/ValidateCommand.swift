@@ -6,26 +6,38 @@ import SimulationHarness
 struct ValidateCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "validate",
-        abstract: "Reproduce published figures of queues, epidemics and failure detection.",
+        abstract: "Check the simulator against published results on queues, gossip and SWIM.",
         discussion: """
-            Prints each figure with ours and the interval that must hold it; ends with 1 when one does \
-            not. Seeds are fixed: the same version prints the same table.
+            Prints each published value beside the measured value and its confidence interval. \
+            Exits with 1 if a published value is outside the interval, or the interval is too wide. \
+            Seeds are fixed, so the same version prints the same table.
+
+            Example: simulate validate --only erlang,claims
             """)
 
-    @Option(help: "How much is spent: small takes seconds, full takes minutes.")
+    @Option(
+        help: ArgumentHelp(
+            "Size of the runs: small takes seconds, full takes minutes.", valueName: "scale"))
     var scale = ValidationScale.small
 
-    @Option(help: "Only these cases, separated by commas: \(ValidateCommand.names).")
+    @Option(
+        help: ArgumentHelp(
+            "Run only these cases, separated by commas: \(ValidateCommand.names).",
+            valueName: "list"))
     var only: String?
 
     @Option(
-        name: .customLong("json"), help: "Where all numbers go, as JSON; - for standard output.")
+        name: .customLong("json"),
+        help: ArgumentHelp(
+            "Write the results to this file as JSON. Use - for standard output.", valueName: "file")
+    )
     var path: String?
 
-    @Option(help: "Make a model wrong on purpose, to see that it is noticed: \(mutations).")
+    @Option(
+        help: ArgumentHelp(
+            "Inject an error into a model to test that validation catches it.", valueName: "name"))
     var mutation: ModelMutation?
 
-    private static let mutations = ModelMutation.allCases.map(\.rawValue).joined(separator: ", ")
     private static let names = Validation.cases.map(\.name).joined(separator: ", ")
 
     func validate() throws {
@@ -33,7 +45,7 @@ struct ValidateCommand: AsyncParsableCommand {
         guard let path, path != "-" else { return }
         let folder = URL(fileURLWithPath: path).deletingLastPathComponent().path
         guard FileManager.default.isWritableFile(atPath: folder) else {
-            throw ValidationError("--json: nothing can be written to \(folder)")
+            throw ValidationError("--json: directory \(folder) is missing or not writable")
         }
     }
 
@@ -64,7 +76,7 @@ struct ValidateCommand: AsyncParsableCommand {
         return try only.split(separator: ",", omittingEmptySubsequences: false).map { word in
             guard let known = Validation.cases.first(where: { $0.name == word }) else {
                 throw ValidationError(
-                    "--only does not know '\(word)'; it knows \(ValidateCommand.names)")
+                    "--only: unknown case '\(word)'; use any of \(ValidateCommand.names)")
             }
             return known
         }

@@ -1,7 +1,7 @@
-title: Which head start suits a thousand nodes?
+title: Which rank delay suits a thousand nodes?
 question: >
-  With many nodes some candidates of a task are less than a claim apart, and ask for it together. What
-  does a longer head start of each rank save, and what does it cost?
+  With many nodes, some candidates for a task request it at nearly the same time. What does a longer
+  rank delay save, and what does it cost?
 parameters: {fidelity: stealing, tasks: 20000, load: 0.9, mean: 4s}
 sweeps:
   nodes: [20, 1000]
@@ -11,5 +11,5 @@ policies:
 seeds: 3
 measures: [jain, imbalance, wait_p50, response_p95, lock_requests_per_task, claims_wasted, claim_delay_p50]
 plots:
-  - {plot: lines, title: Requests to the lock against the head start, x: rankDelay, y: lock_requests_per_task, series: nodes}
-  - {plot: lines, title: Fairness against the head start, x: rankDelay, y: jain, series: nodes}
+  - {plot: lines, title: Requests to the lock against the rank delay, x: rankDelay, y: lock_requests_per_task, series: nodes}
+  - {plot: lines, title: Fairness against the rank delay, x: rankDelay, y: jain, series: nodes}

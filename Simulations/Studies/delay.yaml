@@ -1,7 +1,7 @@
 title: How steep should the delay be?
 question: >
-  A node waits before it claims a task, longer the more it is loaded; the slope is what a full node
-  waits. Which slope is fair, which is quick, and how many claims come too late?
+  A node waits before it claims a task, in proportion to its load. The slope is the wait of a full node.
+  How does it affect fairness, latency and wasted claims?
 parameters: {nodes: 20, tasks: 800, load: 0.8}
 sweeps:
   slope: [2ms, 10ms, 40ms, 80ms, 160ms, 320ms]
@@ -16,7 +16,7 @@ plots:
     y: jain
     x-scale: log
   - plot: lines
-    title: Claims that come too late
+    title: Wasted claims
     x: slope
     y: claims_wasted
     x-scale: log
@@ -26,7 +26,7 @@ plots:
     y: lock_requests_per_task
     x-scale: log
   - plot: lines
-    title: What a task waits for
+    title: Median wait
     x: slope
     y: wait_p50
     x-scale: log

@@ -1,7 +1,7 @@
-title: Do both fidelities say the same?
+title: Do the two fidelities agree?
 question: >
-  The same tasks, spread by the whole production core, and by all that decides about stealing, while news
-  of the task table only take their time.
+  The same tasks run on the whole production core, and on the production scheduler and lock with table
+  replication modelled as a delay.
 parameters: {tasks: 300, load: 0.9, mean: 4s}
 sweeps:
   nodes: [5, 20, 50]

@@ -1,8 +1,8 @@
 title: How far apart should candidates be?
 question: >
-  The candidates of a task wait for each other: the first four are spread over the head start of a
-  rank, as the next four are over the next one. Too near, and several ask the lock for one task; too
-  far, and places count for more than loads, and tasks wait.
+  The first four candidates for a task are spread over one rank delay, and the next four over the next.
+  If it is too short, several nodes request the same task. If it is too long, ring position outweighs
+  load and tasks wait longer.
 parameters: {nodes: 20, tasks: 800, load: 0.8}
 sweeps:
   rankDelay: [0ms, 5ms, 10ms, 20ms, 40ms, 80ms]
@@ -13,12 +13,12 @@ seeds: 3
 measures: [jain, wait_p50, claim_delay_p50, lock_requests_per_task, claims_wasted, response_p95]
 plots:
   - plot: lines
-    title: Requests to the lock against the head start
+    title: Requests to the lock against the rank delay
     x: rankDelay
     y: lock_requests_per_task
     series: slope
   - plot: lines
-    title: Fairness against the head start
+    title: Fairness against the rank delay
     x: rankDelay
     y: jain
     series: slope

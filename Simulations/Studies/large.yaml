@@ -1,7 +1,7 @@
 title: Do large tasks get their turn?
 question: >
-  Small tasks keep ten nodes of sixteen cores busy; one in two hundred asks for a whole node. Never are all
-  cores of one free by chance: how long does the large one wait, and what do the small ones pay for it?
+  Small tasks keep ten 16-core nodes busy, and one task in 200 needs a whole node. No node becomes empty
+  by chance. How long do the large tasks wait, and what does that cost the small ones?
 parameters: {nodes: 10, tasks: 12000, cores: 16, users: "small(share=199,cpus=1),large(share=1,cpus=16)"}
 sweeps:
   load: [0.8, 0.9]

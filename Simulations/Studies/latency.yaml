@@ -1,7 +1,7 @@
 title: What does the lock cost on slower networks?
 question: >
-  A claim takes a round trip to the lock and one among its voters; until others hear of it, they may
-  ask in vain. What becomes of a slope that was made for one network on another one?
+  A claim takes one round trip to the lock and one among its voters. Until other nodes hear of it, they
+  may request the same task. How does a slope that suits one network perform on another?
 parameters: {nodes: 20, tasks: 600, load: 0.7}
 sweeps:
   delay: [200us-200us, 1ms-1ms, 5ms-5ms]

@@ -1,7 +1,6 @@
 title: Which policy suits how many nodes?
 question: >
-  Every policy at load 0.9 on few, some and many nodes of four cores: how fair is it, how quick, and what
-  does it cost the lock?
+  Fairness, latency and lock traffic of every policy at load 0.9 on 5, 50 and 1,000 four-core nodes.
 parameters: {fidelity: stealing, tasks: 3000, load: 0.9, mean: 4s}
 sweeps: {nodes: [5, 50, 1000]}
 policies: [proportional, quadratic, capped, dChoices, spread, random, memoryless, none, binPacking, central]

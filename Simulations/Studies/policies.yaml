@@ -1,7 +1,7 @@
 title: Which policy at which load?
 question: >
-  Every policy that nodes know, with its usual numbers, beside schedulers that only the simulator
-  has. All see the same tasks.
+  Every steal policy with its default settings, beside the simulator's reference schedulers. All get
+  the same tasks.
 parameters: {nodes: 10, tasks: 500}
 sweeps: {load: [0.5, 0.8, 0.9]}
 policies: [proportional, quadratic, capped, dChoices, none, random, memoryless, binPacking, spread, central, lateBinding, randomPlacement]
@@ -15,7 +15,7 @@ plots:
     y: wait_p99
     y-scale: log
   - {plot: dots, title: Fairness at load 0.8, measure: jain, at: {load: 0.8}}
-  - {plot: dots, title: Price in requests to the lock at load 0.8, measure: lock_requests_per_task, at: {load: 0.8}}
+  - {plot: dots, title: Requests to the lock at load 0.8, measure: lock_requests_per_task, at: {load: 0.8}}
   - plot: distribution
     title: Distribution of the slowdown at load 0.8
     of: slowdown

@@ -1,7 +1,7 @@
 title: What changes with the number of nodes?
 question: >
-  The same number of tasks at load 0.9 on more and more nodes of four cores: does the default policy
-  stay near one line with perfect knowledge, and does it stay fair and cheap?
+  The same number of tasks runs at load 0.9 on a growing number of four-core nodes. Does the default
+  policy stay close to an ideal central queue, and does it stay fair and cheap?
 parameters: {fidelity: stealing, tasks: 10000, load: 0.9, mean: 4s}
 sweeps: {nodes: [5, 50, 300, 1000]}
 policies: [proportional, central, lateBinding, randomPlacement]

@@ -1,7 +1,7 @@
 title: Are small tasks spread evenly?
 question: >
-  A task that takes a tenth of a core makes a node wait little longer than its neighbour: do loads still
-  count for more than places, and at which price?
+  A task of 0.1 core adds little to a node's wait. Does load still outweigh ring position, and at what
+  cost?
 parameters: {nodes: 12, tasks: 600, cpus: 0.1}
 sweeps:
   load: [0.05, 0.2, 0.5]

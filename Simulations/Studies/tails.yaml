@@ -1,7 +1,7 @@
 title: Do heavy tails hurt?
 question: >
-  Run times with the same mean: all alike, without memory, and with a heavy tail, where few tasks make
-  most of the work.
+  Run times have the same mean, and are constant, exponential or heavy-tailed. With a heavy tail, a few
+  tasks make up most of the work.
 parameters: {nodes: 20, tasks: 800, load: 0.8}
 sweeps: {service: [constant, exponential, "pareto(shape=1.1,spread=1000)"]}
 policies: [proportional, none, central, lateBinding, randomPlacement]

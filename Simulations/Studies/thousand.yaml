@@ -1,7 +1,7 @@
 title: A thousand nodes and a million tasks
 question: >
-  A thousand nodes of four cores at load 0.9: does the default policy stay near one line with perfect
-  knowledge, fair and cheap?
+  A thousand four-core nodes run at load 0.9. Does the default policy stay close to an ideal central
+  queue, and does it stay fair and cheap?
 parameters: {fidelity: stealing, nodes: 1000, tasks: 1000000, load: 0.9, mean: 4s, retention: 1min}
 policies: [proportional, central]
 baseline: central

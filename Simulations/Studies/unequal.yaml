@@ -1,7 +1,7 @@
 title: Is it fair to unequal nodes?
 question: >
-  Nodes of one to eight cores, and nodes of which every second one is half as fast. Load is a share of
-  a node's own capacity: do large nodes take their part, and does anybody see that a node is slow?
+  Nodes have one to eight cores, and every second node may run at half speed. Load is relative to a
+  node's own capacity. Do large nodes take their share, and do slow nodes take less?
 parameters: {nodes: 20, tasks: 800, load: 0.7, cores: 4}
 sweeps:
   sizes: ["1", "0.25,0.5,1,2"]

@@ -133,6 +133,6 @@ import Testing
     @Test func `incidents are for policies alone`() throws {
         var study = try study("central")
         try study.set("incidents", to: "loss(at=3s)")
-        #expect("\(try #require(study.problem))".hasPrefix("central knows no incidents"))
+        #expect("\(try #require(study.problem))".hasPrefix("central does not support incidents"))
     }
 }

@@ -118,7 +118,9 @@ import Testing
         var study = FairnessStudy(seed: 1, nodeCount: 4, taskCount: 20, load: 0.5)
         study.fidelity = .stealing
         try study.set("incidents", to: "loss(at=5s)")
-        #expect("\(try #require(study.problem))".hasPrefix("fidelity stealing knows no incidents"))
+        #expect(
+            "\(try #require(study.problem))".hasPrefix(
+                "fidelity stealing does not support incidents"))
         #expect(World.study(study).violation != nil)
         study.fidelity = .whole
         #expect(study.problem == nil)

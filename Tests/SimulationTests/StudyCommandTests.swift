@@ -72,7 +72,7 @@ import Testing
         // Two seeds more: what was run is not run again.
         let second = try await study(["--out", out("a")])
         #expect(second.code == 0)
-        #expect(second.said.hasPrefix("4 of 12 runs are in \(out("a"))/runs.jsonl already\n"))
+        #expect(second.said.hasPrefix("4 of 12 runs are already in \(out("a"))/runs.jsonl\n"))
         #expect(!second.said.contains("seed 1\n"))
         #expect(try text(out("a") + "/runs.jsonl").split(separator: "\n").count == 12)
         // Other parameters are other runs.
@@ -91,7 +91,7 @@ import Testing
             kill(process, SIGINT)
         }
         #expect(cut.code == 128 + SIGINT, "\(cut.said)")
-        #expect(cut.said.contains("the same command goes on from there"))
+        #expect(cut.said.contains("repeat the command to resume"))
         #expect(!FileManager.default.fileExists(atPath: out("cut") + "/report.html"))
         // A power cut might have left half a line.
         let runs = try text(out("cut") + "/runs.jsonl")

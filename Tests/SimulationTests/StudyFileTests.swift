@@ -127,38 +127,40 @@ import Testing
     }
 
     @Test(arguments: [
-        Refused("title: How steep?", "titel: x", "study.yaml:1: titel: there is no such key"),
+        Refused("title: How steep?", "titel: x", "study.yaml:1: titel: unknown key"),
         Refused("title: How steep?", "title:", "study.yaml:1: title: has no value"),
-        Refused("title: How steep?", "title: [a]", "study.yaml:1: title: is to be a single"),
-        Refused("title: How steep?", "title: a\ntitle: b", "title: stands there twice"),
-        Refused("title: How steep?", "title: {", "is no YAML"),
+        Refused("title: How steep?", "title: [a]", "study.yaml:1: title: must be a single"),
+        Refused("title: How steep?", "title: a\ntitle: b", "title: duplicate key"),
+        Refused("title: How steep?", "title: {", "invalid YAML"),
         Refused("  nodes: 5", "  nodes: five", "study.yaml:4: parameters.nodes: parameter nodes"),
         Refused("  nodes: 5", "  nodes: 0", "study.yaml:4: parameters.nodes"),
-        Refused("  nodes: 5", "  seed: 5", "is set by 'policies' and 'seeds'"),
-        Refused("  nodes: 5", "  knots: 5", "study.yaml:4: parameters.knots: there is no such"),
-        Refused("  nodes: 5", "  load: 0.5", "load stands in 'parameters', too"),
-        Refused("  slope: [5ms, 20ms]", "  slope: 5ms", "study.yaml:7: sweeps.slope: is to be a"),
-        Refused("  slope: [5ms, 20ms]", "  slope: []", "is to have 1 to 64 entries"),
-        Refused("  slope: [5ms, 20ms]", "  slope: [5ms, 5ms]", "has a value twice"),
+        Refused("  nodes: 5", "  seed: 5", "use 'policies' or 'seeds'"),
+        Refused("  nodes: 5", "  knots: 5", "study.yaml:4: parameters.knots: no such parameter"),
+        Refused("  nodes: 5", "  load: 0.5", "load is also set in 'parameters'"),
+        Refused("  slope: [5ms, 20ms]", "  slope: 5ms", "study.yaml:7: sweeps.slope: must be a"),
+        Refused("  slope: [5ms, 20ms]", "  slope: []", "must have 1 to 64 entries"),
+        Refused("  slope: [5ms, 20ms]", "  slope: [5ms, 5ms]", "has a duplicate value"),
         Refused("  slope: [5ms, 20ms]", "  slope: [5ms, x]", "slope of proportional: 'x'"),
-        Refused("  slope: [5ms, 20ms]", "  slop: [5ms]", "slop is no parameter, and no value uses"),
+        Refused(
+            "  slope: [5ms, 20ms]", "  slop: [5ms]", "slop is not a parameter, and no value uses"),
         Refused("  load: [0.5, 0.9]", "  load: [0.5, 9]", "study.yaml:8: sweeps.load[2]:"),
-        Refused("  - none", "  - proportional", "'proportional' is there twice"),
+        Refused("  - none", "  - proportional", "'proportional' is listed twice"),
         Refused("  - none", "  - nobody", "'nobody' is neither a policy"),
-        Refused("seeds: {first: 7, count: 3}", "seeds: 0", "study.yaml:12: seeds: '0' is to be"),
+        Refused("seeds: {first: 7, count: 3}", "seeds: 0", "study.yaml:12: seeds: '0' must be"),
         Refused("seeds: {first: 7, count: 3}", "seeds: 1001", "from 1 to 1000"),
-        Refused("seeds: {first: 7, count: 3}", "seeds: {last: 3}", "seeds.last: there is no such"),
-        Refused("measures: [jain, wait_p99]", "measures: [jane]", "there is no 'jane'; there are"),
+        Refused("seeds: {first: 7, count: 3}", "seeds: {last: 3}", "seeds.last: unknown key"),
+        Refused(
+            "measures: [jain, wait_p99]", "measures: [jane]", "unknown value 'jane'; use one of"),
         Refused("x: slope, y: jain", "x: slope", "study.yaml:15: plots[1]: needs x and y"),
-        Refused("x: slope, y: jain", "x: nodes, y: jain", "plots[1].x: 'nodes' is not varied"),
-        Refused("x: slope, y: jain", "z: slope, y: jain", "plots[1].z: there is no such key"),
-        Refused("x: slope, y: jain", "x: slope, y: joy", "plots[1].y: there is no 'joy'"),
-        Refused("{load: 0.9}}", "{load: 0.8}}", "plots[1].at.load: there is no '0.8'"),
-        Refused("{load: 0.9}}", "{node: 1}}", "plots[1].at.node: there is no such key"),
-        Refused("plot: timeline", "plot: gantt", "plots[4].plot: there is no 'gantt'"),
-        Refused("of: slowdown", "of: hope", "plots[3].of: there is no 'hope'"),
-        Refused("from: 5", "from: 5, to: 5", "'to' is to be later than 'from'"),
-        Refused("y-scale: log", "y-scale: root", "there is no 'root'; there are linear, log"),
+        Refused("x: slope, y: jain", "x: nodes, y: jain", "plots[1].x: 'nodes' is not swept"),
+        Refused("x: slope, y: jain", "z: slope, y: jain", "plots[1].z: unknown key"),
+        Refused("x: slope, y: jain", "x: slope, y: joy", "plots[1].y: unknown value 'joy'"),
+        Refused("{load: 0.9}}", "{load: 0.8}}", "plots[1].at.load: unknown value '0.8'"),
+        Refused("{load: 0.9}}", "{node: 1}}", "plots[1].at.node: unknown key"),
+        Refused("plot: timeline", "plot: gantt", "plots[4].plot: unknown value 'gantt'"),
+        Refused("of: slowdown", "of: hope", "plots[3].of: unknown value 'hope'"),
+        Refused("from: 5", "from: 5, to: 5", "'to' must be later than 'from'"),
+        Refused("y-scale: log", "y-scale: root", "unknown value 'root'; use one of linear, log"),
     ])
     func `what can't be is refused with its line and what is allowed`(row: Refused) throws {
         let parts = StudyFileTests.example.components(separatedBy: row.line)
@@ -178,7 +180,7 @@ import Testing
         }
         #expect(try read(many(20)).runCount == StudyPlan.runsMax)
         let error = #expect(throws: StudyFileError.self) { try read(many(21)) }
-        #expect(error?.description.contains("makes more than 20000 runs") == true)
+        #expect(error?.description.contains("needs more than 20000 runs") == true)
     }
 
     @Test func `a file has a megabyte and not one byte more`() throws {

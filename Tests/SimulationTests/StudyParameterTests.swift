@@ -23,7 +23,7 @@ import Testing
         #expect {
             try study.set("node", to: "3")
         } throws: {
-            "\($0)".hasPrefix("unknown parameter node; there are seed, policy, nodes, ")
+            "\($0)".hasPrefix("unknown parameter node; use one of seed, policy, nodes, ")
         }
     }
 
@@ -35,35 +35,36 @@ import Testing
     }
 
     @Test(arguments: [
-        Refused(name: "nodes", value: "many", reason: "parameter nodes: 'many' is no whole number"),
+        Refused(
+            name: "nodes", value: "many", reason: "parameter nodes: 'many' is not a whole number"),
         Refused(
             name: "nodes", value: "0",
-            reason: "parameter nodes: must lie between 1 and 10000, and is 0"),
+            reason: "parameter nodes: must be between 1 and 10000, not 0"),
         Refused(
             name: "nodes", value: "10001",
-            reason: "parameter nodes: must lie between 1 and 10000, and is 10001"),
-        Refused(name: "load", value: "nan", reason: "parameter load: 'nan' is no number"),
+            reason: "parameter nodes: must be between 1 and 10000, not 10001"),
+        Refused(name: "load", value: "nan", reason: "parameter load: 'nan' is not a number"),
         Refused(
             name: "mean", value: "8 parsecs",
-            reason: "parameter mean: '8 parsecs' is no duration such as 40ms, 8s or 1h"),
+            reason: "parameter mean: '8 parsecs' is not a duration such as 40ms, 8s or 1h"),
         Refused(
             name: "sizes", value: "1,0",
-            reason: "parameter sizes: takes one value or several with commas, each between 0.01 "
+            reason: "parameter sizes: takes one or more comma-separated values, each between 0.01 "
                 + "and 100"),
         Refused(
             name: "policy", value: "best(",
-            reason: "parameter policy: 'best(' lacks its closing bracket"),
+            reason: "parameter policy: 'best(' has no closing parenthesis"),
         Refused(
             name: "policy", value: "none(slope=1s)",
-            reason: "parameter policy: none has no argument slope, or it is given twice; it takes "
+            reason: "parameter policy: unknown or repeated argument slope of none; it takes "
                 + "none"),
         Refused(
             name: "policy", value: "proportional(slop=1s)",
-            reason: "parameter policy: proportional has no argument slop, or it is given twice; "
-                + "there are slope, jitter, candidates, rankDelay"),
+            reason: "parameter policy: unknown or repeated argument slop of proportional; "
+                + "it takes slope, jitter, candidates, rankDelay"),
         Refused(
             name: "policy", value: "random(bound=11s)",
-            reason: "parameter policy: bound of random must lie between 0s and 10s, and is 11s"),
+            reason: "parameter policy: bound of random must be between 0s and 10s, not 11s"),
         Refused(
             name: "policy", value: "lateBinding(2)",
             reason: "parameter policy: '2' in 'lateBinding(2)' is not of the form name=value"),

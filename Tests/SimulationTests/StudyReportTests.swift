@@ -86,7 +86,7 @@ import Testing
             #expect(!page.contains(word), "\(word)")
         }
         for word in [
-            "Wait, p99", "The same over none", "prefers-color-scheme: dark", "@media print",
+            "Wait, p99", "Relative to none", "prefers-color-scheme: dark", "@media print",
             "simulate study x.yaml", "Bold &lt;b&gt; &amp; &quot;quoted&quot;",
         ] {
             #expect(page.contains(word), "\(word)")

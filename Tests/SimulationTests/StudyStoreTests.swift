@@ -88,7 +88,7 @@ import Testing
         try append("{\"key\": 1}\n")
         let before = try String(contentsOfFile: path, encoding: .utf8)
         let error = #expect(throws: StudyFileError.self) { _ = try StudyStore(path: path) }
-        #expect(error?.description.hasPrefix("\(path):2: is no run of a study") == true)
+        #expect(error?.description.hasPrefix("\(path):2: is not a study run") == true)
         #expect(try String(contentsOfFile: path, encoding: .utf8) == before)
     }
 

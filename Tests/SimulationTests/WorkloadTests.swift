@@ -121,7 +121,7 @@ import Testing
         try study.set("sizes", to: "1,3")
         #expect(study.problem == nil)
         try study.set("users", to: "anna,ben,anna")
-        #expect(study.problem?.description == "users: two of them have the same name")
+        #expect(study.problem?.description == "users: two users have the same name")
     }
 }
 
@@ -166,25 +166,25 @@ import Testing
     }
 
     @Test(arguments: [
-        Refused(text: "", reason: "the trace holds no tasks"),
-        Refused(text: "# nothing\n\n", reason: "the trace holds no tasks"),
+        Refused(text: "", reason: "the trace has no tasks"),
+        Refused(text: "# nothing\n\n", reason: "the trace has no tasks"),
         Refused(
             text: "1,1,64M,2,a\n2,1,64M,2\n",
-            reason: "line 2: 4 fields, of five: submit,cpu,memory,duration,user"),
-        Refused(text: "1,one,64M,2,a", reason: "line 1: cpu: 'one' is no number"),
+            reason: "line 2: 4 fields; expected five: submit,cpu,memory,duration,user"),
+        Refused(text: "1,one,64M,2,a", reason: "line 1: cpu: 'one' is not a number"),
         Refused(
-            text: "1,0,64M,2,a", reason: "line 1: cpu must lie between 0.001 and 1024, and is 0"),
+            text: "1,0,64M,2,a", reason: "line 1: cpu must be between 0.001 and 1024, not 0"),
         Refused(
             text: "1,1,64X,2,a",
-            reason: "line 1: memory: '64X' is no amount of memory such as 64M or 4G"),
+            reason: "line 1: memory: '64X' is not an amount of memory such as 64M or 4G"),
         Refused(
             text: "-1,1,64M,2,a",
-            reason: "line 1: submit must lie between 0 and 100000000, and is -1"),
-        Refused(text: "1,1,64M,nan,a", reason: "line 1: duration must lie between"),
-        Refused(text: "1 2", reason: "line 1: 2 numbers; a job is submit n mean t1 … tn"),
-        Refused(text: "#\n1 2 3 4", reason: "line 2: 1 run times of 2 tasks"),
-        Refused(text: "1 0 3", reason: "line 1: '0' is no number of tasks from 1 to 1000000"),
-        Refused(text: "1 1 3 x", reason: "line 1: run time: 'x' is no number"),
+            reason: "line 1: submit must be between 0 and 100000000, not -1"),
+        Refused(text: "1,1,64M,nan,a", reason: "line 1: duration must be between"),
+        Refused(text: "1 2", reason: "line 1: 2 numbers; expected submit n mean t1 … tn"),
+        Refused(text: "#\n1 2 3 4", reason: "line 2: 1 run times for 2 tasks"),
+        Refused(text: "1 0 3", reason: "line 1: '0' is not a task count from 1 to 1000000"),
+        Refused(text: "1 1 3 x", reason: "line 1: run time: 'x' is not a number"),
     ])
     func `a line that is wrong is named`(row: Refused) {
         #expect {
@@ -206,7 +206,7 @@ import Testing
     @Test func `a study runs what was recorded`() throws {
         var study = FairnessStudy(seed: 1, nodeCount: 2, taskCount: 1, load: 0.5)
         try study.set("trace", to: "monday.csv")
-        #expect("\(try #require(study.problem))" == "trace monday.csv: it was not read")
+        #expect("\(try #require(study.problem))" == "trace monday.csv: the file was not loaded")
         #expect {
             try study.load(trace: "1,1,64M,2")
         } throws: {

@@ -40,7 +40,7 @@ import Testing
         var scenario = scenario(tasks: 10, faults: [])
         #expect(World.run(scenario).violation == nil)
         scenario.answerMax = .microseconds(1)
-        #expect(World.run(scenario).violation?.message.contains("answers request") == true)
+        #expect(World.run(scenario).violation?.message.contains("answered request") == true)
     }
 
     /// Found with `simulate run --nodes 1`: nobody looked again at a task whose end was reported

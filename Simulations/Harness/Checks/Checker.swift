@@ -37,7 +37,7 @@ package struct Checker: Sendable {
     ) {
         if let last = grants[task], token <= last.token {
             fail(
-                "task \(task): token \(token) is granted to \(node) after \(last.token) was "
+                "task \(task): token \(token) was granted to \(node) after \(last.token) was "
                     + "granted to \(last.node)", at: time)
         }
         grants[task] = (token, node)
@@ -47,11 +47,13 @@ package struct Checker: Sendable {
     /// A container is made by the one node that was granted its token, and for no collected task.
     package mutating func created(_ id: ContainerID, on node: String, at time: Int64) {
         if let others = collected[id.task], let other = others.min() {
-            fail("\(node) makes container \(id), but \(other) has collected the task", at: time)
+            fail(
+                "\(node) created container \(id) after \(other) garbage-collected the task",
+                at: time)
         }
         guard holders[id] != node else { return }
         fail(
-            "\(node) makes container \(id), but "
+            "\(node) created container \(id), but "
                 + (holders[id].map { "\($0) holds its token" } ?? "nobody was granted its token"),
             at: time)
     }
@@ -61,7 +63,7 @@ package struct Checker: Sendable {
         _ task: TaskID, isAcknowledged: Bool, by node: String, at time: Int64
     ) {
         guard isAcknowledged, outcomes[task] == nil else { return }
-        fail("task \(task) was acknowledged and has not ended, but \(node) drops it", at: time)
+        fail("task \(task) was acknowledged and has not ended, but \(node) dropped it", at: time)
     }
 
     /// A node has collected a task: its record does not come back there.
@@ -75,7 +77,7 @@ package struct Checker: Sendable {
     /// A record is written to a disk.
     package mutating func wrote(_ task: TaskID, by node: String, at time: Int64) {
         guard !collected.isEmpty, collected[task]?.contains(node) == true else { return }
-        fail("task \(task) was collected by \(node), and is back there", at: time)
+        fail("task \(task) reappeared on \(node) after garbage collection", at: time)
     }
 
     /// A node has lost its disk, or has an old copy of it: it may take in anything again.
@@ -88,7 +90,7 @@ package struct Checker: Sendable {
         _ index: UInt64, _ digest: UInt64, by node: String, at time: Int64
     ) {
         if let known = lockTables[index], known.digest != digest {
-            fail("the lock tables of \(node) and \(known.node) differ at \(index)", at: time)
+            fail("the lock tables of \(node) and \(known.node) differ at index \(index)", at: time)
         }
         lockTables[index] = (digest, node)
     }
@@ -104,9 +106,9 @@ package struct Checker: Sendable {
         }
         guard known.term != term || known.print != print else { return }
         fail(
-            "entry \(place) of the lock is of term \(term) on \(node), and was of term "
+            "lock log entry \(place) has term \(term) on \(node), but had term "
                 + "\(known.term) on \(known.node)"
-                + (known.term == term ? ", with another content" : ""), at: time)
+                + (known.term == term ? ", with different content" : ""), at: time)
     }
 
     // MARK: Containers
@@ -122,25 +124,25 @@ package struct Checker: Sendable {
     ) {
         starts[id.task, default: []].insert(id)
         if let attemptsMax, let count = starts[id.task]?.count, count > attemptsMax {
-            fail("task \(id.task) is run \(count) times, and may be \(attemptsMax)", at: time)
+            fail("task \(id.task) ran \(count) times; the limit is \(attemptsMax)", at: time)
         }
         if !isOver, let last = started[id.task], last > id.token {
             fail(
-                "task \(id.task) starts on \(node) under \(id.token), after it ran under \(last)",
+                "task \(id.task) started on \(node) with token \(id.token) after it ran with \(last)",
                 at: time)
         }
         // What is lost may go on where its node stood still, until the lease is over.
         let goesOn = started[id.task] == id.token && outcomes[id.task] == .lost
         if !isOver, !goesOn, let end = outcomes[id.task] {
             fail(
-                "task \(id.task) starts on \(node) under \(id.token), but is \(end.rawValue)",
+                "task \(id.task) started on \(node) with token \(id.token), but is \(end.rawValue)",
                 at: time)
         }
         started[id.task] = max(started[id.task] ?? id.token, id.token)
         if !isOver, let other = live[id.task]?.first {
             fail(
-                "task \(id.task) starts on \(node) under \(id.token), while it runs on "
-                    + "\(other.node) under \(other.id.token)", at: time)
+                "task \(id.task) started on \(node) with token \(id.token) while running on "
+                    + "\(other.node) with token \(other.id.token)", at: time)
         }
         live[id.task, default: []].append((id, node))
     }
@@ -191,13 +193,13 @@ package struct Checker: Sendable {
     private func lie(in status: TaskStatus, wasCancelWished: Bool) -> String? {
         switch status.state {
         case .complete where status.exit?.code != 0 || exitCodes[status.id]?.contains(0) != true:
-            "no attempt of it ended with 0"
+            "no attempt exited with 0"
         case .failed where !hasFailed(status):
-            "no attempt of it failed with \(status.exit.map { "\($0.code)" } ?? "no exit code")"
+            "no attempt failed with \(status.exit.map { "\($0.code)" } ?? "no exit code")"
         case .lost where status.spec.restart != .never && status.spec.attemptsMax == nil:
-            "it may run again"
+            "its restart policy allows another attempt"
         case .canceled where !wasCancelWished:
-            "nobody wished it"
+            "no client canceled it"
         default:
             nil
         }

@@ -40,7 +40,7 @@ package struct EventQueue<Event> {
             slots[slot] = event
         } else {
             slot = slots.count
-            precondition(slot < Self.countMax, "too many events wait: does a loop feed itself?")
+            precondition(slot < Self.countMax, "too many pending events; look for a feedback loop")
             slots.append(event)
         }
         insertions += 1

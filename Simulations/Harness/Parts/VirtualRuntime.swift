@@ -157,9 +157,9 @@ package struct VirtualRuntime: Sendable {
         case (.remove, .ended):
             containers[id] = nil
         case (.remove, _):
-            misuse = "container \(id) is removed while it is \(container.phase)"
+            misuse = "container \(id) was removed while \(container.phase)"
         case (.create, _):
-            misuse = "container \(id) is made twice"
+            misuse = "container \(id) was created twice"
         default:
             break
         }

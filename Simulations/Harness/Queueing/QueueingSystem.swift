@@ -215,7 +215,7 @@ package final class QueueingSystem {
     ///   - lead: For how long the slot is taken before the task begins to run, in nanoseconds.
     ///   - trail: For how long it is taken after the task's end.
     package func start(_ job: Int, on worker: Int, lead: Int64 = 0, trail: Int64 = 0) {
-        precondition(jobs[job].unstarted > 0, "a job has so many tasks and no more")
+        precondition(jobs[job].unstarted > 0, "the job has no unstarted task")
         take(jobs[job].demand, from: worker)
         workers[worker].taskCount += 1
         let end = run(job, on: worker, from: now + lead)
@@ -250,7 +250,7 @@ package final class QueueingSystem {
     package func unhold(_ worker: Int, for job: Int) { giveBack(jobs[job].demand, to: worker) }
 
     private func take(_ demand: Resources, from worker: Int) {
-        precondition(demand.fits(within: workers[worker].free), "a task needs room")
+        precondition(demand.fits(within: workers[worker].free), "the task does not fit the worker")
         workers[worker].free.cpuMillis -= demand.cpuMillis
         workers[worker].free.memoryBytes -= demand.memoryBytes
     }

@@ -8,7 +8,7 @@ struct Tournament<Value: Comparable & Sendable>: Sendable {
 
     /// Lets all play; there must be one at least.
     init(_ values: [Value]) {
-        precondition(!values.isEmpty, "somebody must win")
+        precondition(!values.isEmpty, "a tournament needs at least one value")
         self.values = values
         winners = Array(repeating: 0, count: values.count) + Array(values.indices)
         for place in stride(from: values.count - 1, to: 0, by: -1) { play(place) }

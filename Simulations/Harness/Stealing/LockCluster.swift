@@ -173,7 +173,7 @@ struct LockCluster {
         }
         let target = VoterChoice.voterCount(among: members.count)
         guard voters == target, idle == 0 else {
-            return "the lock has \(voters) voters of \(target), and \(idle) nodes have no session"
+            return "the lock has \(voters) of \(target) voters, and \(idle) nodes have no session"
         }
         return problem
     }
@@ -228,7 +228,7 @@ struct LockCluster {
                 by: PublicKey(bytes: seats[Int(signer)].secret))
             if isGood { handle(.floorChecked(floor), by: number) }
         case .sessionLapsed, .gone, .logBehind, .logUnreadable, .generationBegan, .otherLock:
-            problem = problem ?? "node \(number + 1)'s lock says \(effect)"
+            problem = problem ?? "the lock of node \(number + 1) emitted an unexpected \(effect)"
         case .sessionOpened, .leaseExtended, .released, .votersChanged, .leaderChanged,
             .claimsElsewhere, .forgotten, .amended, .amendmentAnswered, .showAmendments,
             .recoveryRefused, .leftVoters, .askForCollected:

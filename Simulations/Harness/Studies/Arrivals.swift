@@ -36,7 +36,7 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
                 amplitude: try call.take("amplitude", 0.8, in: 0.0...1))
         default:
             throw StudyError(
-                "'\(call.name)' is no kind of arrivals; there are regular, poisson, bursts, onOff, "
+                "unknown arrival process '\(call.name)'; use one of regular, poisson, bursts, onOff, "
                     + "diurnal")
         }
         try call.finish()

@@ -13,7 +13,7 @@ struct CallText {
             return
         }
         name = String(text[..<bracket])
-        guard text.last == ")" else { throw StudyError("'\(text)' lacks its closing bracket") }
+        guard text.last == ")" else { throw StudyError("'\(text)' has no closing parenthesis") }
         let inner = String(text[text.index(after: bracket)...].dropLast())
         for part in CallText.split(inner) {
             guard let equals = part.firstIndex(of: "=") else {
@@ -48,8 +48,8 @@ struct CallText {
         let value: Value = try take(argument, usual)
         guard range.contains(value) else {
             throw StudyError(
-                "\(argument) of \(name) must lie between \(range.lowerBound.text) and "
-                    + "\(range.upperBound.text), and is \(value.text)")
+                "\(argument) of \(name) must be between \(range.lowerBound.text) and "
+                    + "\(range.upperBound.text), not \(value.text)")
         }
         return value
     }
@@ -59,8 +59,8 @@ struct CallText {
     /// - Throws: When arguments are left that nobody has taken.
     func finish() throws(StudyError) {
         guard let rest = arguments.first else { return }
-        let there = known.isEmpty ? "it takes none" : "there are \(known.joined(separator: ", "))"
-        throw StudyError("\(name) has no argument \(rest.name), or it is given twice; \(there)")
+        let there = known.isEmpty ? "it takes none" : "it takes \(known.joined(separator: ", "))"
+        throw StudyError("unknown or repeated argument \(rest.name) of \(name); \(there)")
     }
 
     /// The parts between the commas that stand in no bracket, without spaces around them.

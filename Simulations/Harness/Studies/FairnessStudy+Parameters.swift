@@ -5,81 +5,86 @@ extension FairnessStudy {
     package static let parameters: [StudyParameter] = cluster + tasks + measuring
 
     private static let cluster: [StudyParameter] = [
-        StudyParameter("seed", "number", "every random choice descends from it", \.seed),
+        StudyParameter("seed", "number", "random seed", \.seed),
         StudyParameter(
             "policy", "name(argument=value,…)",
-            "who spreads the tasks: \(Contender.policyNames); or \(Contender.referenceNames)",
+            "scheduling policy: \(Contender.policyNames); or \(Contender.referenceNames)",
             \.policy),
-        StudyParameter("nodes", "count", "machines", \.nodeCount, in: 1...10_000),
+        StudyParameter("nodes", "count", "number of nodes", \.nodeCount, in: 1...10_000),
         StudyParameter(
-            "cores", "count", "cores of a machine of size 1", \.coresPerNode, in: 1...1_024),
+            "cores", "count", "cores of a node of size 1", \.coresPerNode, in: 1...1_024),
         StudyParameter(
-            "node_memory", "bytes", "memory of a machine of size 1", \.memoryPerNode,
+            "node_memory", "bytes", "memory of a node of size 1", \.memoryPerNode,
             in: ByteCount(1 << 20)...ByteCount(1 << 50)),
-        StudyParameter("sizes", "list", "sizes of machines, in turn", \.sizes, each: 0.01...100),
         StudyParameter(
-            "speeds", "list", "speeds of machines, in turn; run times are divided by them",
+            "sizes", "list", "relative node sizes, assigned round-robin", \.sizes, each: 0.01...100),
+        StudyParameter(
+            "speeds", "list", "relative node speeds, assigned round-robin; they divide run times",
             \.speeds, each: 0.01...100),
-        StudyParameter("delay", "duration-duration", "how long packets are under way", \.delay),
+        StudyParameter("delay", "duration-duration", "range of the one-way packet delay", \.delay),
         StudyParameter(
             "startup", "duration",
-            "to make a container and start its program: evenly from 0.3 to 1.7 times this",
+            "mean container start time; uniform from 0.3 to 1.7 times this",
             \.startup, in: .zero ... .seconds(60)),
         StudyParameter(
             "incidents", "name(argument=value,…),…",
-            "what happens to machines: loss, slow(speed), partition; each with at, share, for",
+            "scheduled node faults: loss, slow(speed), partition; each takes at, share, for",
             \.incidents),
         StudyParameter(
-            "retention", "duration", "for how long nodes keep ended tasks, in memory",
+            "retention", "duration", "how long nodes keep finished tasks in memory",
             \.retention, in: .seconds(1) ... .seconds(86_400)),
         StudyParameter(
             "fidelity", "whole, stealing",
-            "how much of the production core a policy's run drives: all of it on every node; or all "
-                + "that decides about stealing, while news of the task table only take their time",
+            "level of detail: whole runs the entire production core on every node; stealing runs "
+                + "the scheduler and the lock, and models table replication as a delay",
             \.fidelity),
     ]
 
     private static let tasks: [StudyParameter] = [
         StudyParameter(
-            "tasks", "count", "tasks that are submitted", \.taskCount, in: 1...1_000_000),
+            "tasks", "count", "number of tasks", \.taskCount, in: 1...1_000_000),
         StudyParameter(
-            "load", "share", "of the cluster's scarcer resource that tasks keep busy", \.load,
+            "load", "share", "offered load, as a fraction of the cluster's scarcer resource",
+            \.load,
             in: 0.001...2),
         StudyParameter(
             "arrivals", "name(argument=value,…)",
-            "how jobs come: regular, poisson, bursts(size), onOff(on,off), "
+            "arrival process: regular, poisson, bursts(size), onOff(on,off), "
                 + "diurnal(period,amplitude)", \.arrivals),
         StudyParameter(
             "mean", "duration", "mean run time of a task", \.meanService,
             in: .milliseconds(1) ... .seconds(86_400)),
         StudyParameter(
             "service", "name(argument=value,…)",
-            "how unequal run times are: constant, exponential, uniform, pareto(shape,spread), "
+            "run time distribution: constant, exponential, uniform, pareto(shape,spread), "
                 + "lognormal(sigma)", \.service),
         StudyParameter(
-            "job_tasks", "count", "tasks of a job; they are submitted together", \.tasksPerJob,
+            "job_tasks", "count", "tasks per job, submitted together", \.tasksPerJob,
             in: 1...100_000),
         StudyParameter(
-            "cpus", "list", "cores that a task asks for: one of these", \.cpus, each: 0.001...1_024),
+            "cpus", "list", "cores per task, drawn from this list", \.cpus, each: 0.001...1_024),
         StudyParameter(
-            "memory", "list", "memory that a task asks for: one of these", \.memory,
+            "memory", "list", "memory per task, drawn from this list", \.memory,
             each: ByteCount(0)...ByteCount(1 << 50)),
         StudyParameter(
             "users", "name(argument=value,…),…",
-            "who submits: weight (what the user is entitled to), share (of the tasks), cpus, memory "
-                + "(of each task; 0 for what the study says)", nonEmpty: \.users),
+            "submitting users, each with weight (entitlement), share (of the tasks), cpus and "
+                + "memory (per task; 0 uses the study's value)", nonEmpty: \.users),
         StudyParameter(
             "trace", "path",
-            "recorded tasks instead: lines submit,cpu,memory,duration,user or submit n mean t1 … tn",
+            "workload file to replay; each line is submit,cpu,memory,duration,user or "
+                + "submit n mean t1 … tn",
             \.tracePath),
     ]
 
     private static let measuring: [StudyParameter] = [
         StudyParameter(
-            "warmup", "share", "of the time of submissions that is not counted", \.warmUpShare,
+            "warmup", "share", "initial fraction of the submission period that is not measured",
+            \.warmUpShare,
             in: 0...0.9),
         StudyParameter(
-            "starvation", "ratio", "a task that waits for so many of its fair times has starved",
+            "starvation", "ratio",
+            "multiple of its fair time after which a waiting task is starved",
             \.starvationFactor, in: 1...1_000_000),
     ]
 }

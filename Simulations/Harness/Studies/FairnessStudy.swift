@@ -111,19 +111,18 @@ package struct FairnessStudy: Sendable {
 
     func problem(with workload: Workload) -> StudyError? {
         if !tracePath.isEmpty, trace == nil {
-            return StudyError("trace \(tracePath): it was not read")
+            return StudyError("trace \(tracePath): the file was not loaded")
         }
         if case .reference = policy.kind, !incidents.isEmpty {
             return StudyError(
-                "\(policy.text) knows no incidents: compare policies alone in a study with some")
+                "\(policy.text) does not support incidents; remove the reference schedulers")
         }
         if fidelity == .stealing, !incidents.isEmpty {
             return StudyError(
-                "fidelity stealing knows no incidents: what happens to machines needs the whole core "
-                    + "(fidelity whole)")
+                "fidelity stealing does not support incidents; use fidelity whole")
         }
         if Set(users.map(\.name)).count < users.count {
-            return StudyError("users: two of them have the same name")
+            return StudyError("users: two users have the same name")
         }
         let capacities = (0..<nodeCount).map(capacity)
         let large = workload.tasks.first { task in
@@ -132,8 +131,8 @@ package struct FairnessStudy: Sendable {
         if let large {
             return StudyError(
                 "a task asks for \(Double(large.demand.cpuMillis) / 1_000) cores and "
-                    + "\(ByteCount(large.demand.memoryBytes).text) of memory, and no machine has as "
-                    + "much: raise cores, memory or sizes")
+                    + "\(ByteCount(large.demand.memoryBytes).text) of memory, but no node has that "
+                    + "much; raise cores, memory or sizes")
         }
         return nil
     }

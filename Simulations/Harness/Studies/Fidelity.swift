@@ -10,7 +10,7 @@ package enum Fidelity: String, CaseIterable, Sendable, StudyValue {
     /// `whole` or `stealing`.
     package init(text: String) throws(StudyError) {
         guard let value = Fidelity(rawValue: text) else {
-            throw StudyError("'\(text)' is no fidelity; there are whole, stealing")
+            throw StudyError("unknown fidelity '\(text)'; use whole or stealing")
         }
         self = value
     }
@@ -20,7 +20,6 @@ package enum Fidelity: String, CaseIterable, Sendable, StudyValue {
 
     /// What reports say of runs that do not drive the whole core.
     static let note =
-        "Fidelity stealing: on every node the production code decides when to ask for which task, and "
-        + "the production lock who gets it; news of the task table only take the time that they take "
-        + "in the whole core, and nothing fails."
+        "Fidelity stealing: every node runs the production scheduler and lock. Replication of the task "
+        + "table is modelled as a delay that matches the whole core. No faults are injected."
 }

@@ -60,35 +60,35 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
     /// What it means, in a line.
     package var meaning: String {
         switch self {
-        case .jain: "Jain's index of busy time over capacity: 1 when all nodes are equally busy"
-        case .gini: "Gini's coefficient of busy time over capacity: 0 when all are equally busy"
-        case .busyRatio: "busy time over capacity, of the busiest node over the idlest"
-        case .utilisation: "share of all cores' time in which tasks ran"
-        case .imbalance: "deviation, over nodes, of the share of cores in use; mean over time"
+        case .jain: "Jain's index of node utilisation: 1 when all nodes are equally busy"
+        case .gini: "Gini coefficient of node utilisation: 0 when all nodes are equally busy"
+        case .busyRatio: "utilisation of the busiest node divided by that of the idlest"
+        case .utilisation: "fraction of all core time spent running tasks"
+        case .imbalance: "standard deviation of node utilisation, averaged over time"
         case .waitMean, .waitP50, .waitP95, .waitP99, .waitP999, .waitMax:
-            "from the submission of a task to the start of its program"
+            "time from a task's submission to the start of its program"
         case .slowdownMean, .slowdownP50, .slowdownP95, .slowdownP99, .slowdownP999, .slowdownMax:
-            "from submission to end, over the task's own run time of one second at least"
+            "time from submission to end, divided by the run time (at least one second)"
         case .responseMean, .responseP50, .responseP95, .responseP99:
-            "from the submission of a job to the end of its last task"
+            "time from a job's submission to the end of its last task"
         case .starved:
-            "share of tasks that waited for more than `starvation` times their fair time: wait "
-                + "under the central queue, and run time of one second at least"
-        case .makespan: "from the first submission to the last end"
-        case .userJain: "Jain's index, over users, of dominant share over weight"
-        case .userSlowdownRatio: "mean slowdown, of the user with the most over the one with least"
-        case .lockRequests: "requests for claims that the lock was sent"
-        case .claims: "claims that the lock was asked for; one is needed"
-        case .claimsWasted: "share of claims that were not granted"
+            "fraction of tasks that waited more than `starvation` times their fair time: the wait "
+                + "in a central queue plus the run time (at least one second)"
+        case .makespan: "time from the first submission until the last task ends"
+        case .userJain: "Jain's index of each user's dominant share divided by weight"
+        case .userSlowdownRatio: "highest mean slowdown of a user divided by the lowest"
+        case .lockRequests: "claim requests sent to the lock"
+        case .claims: "claims requested from the lock; one per task is ideal"
+        case .claimsWasted: "fraction of claims that were not granted"
         case .messages: "packets between nodes"
         case .bytes: "bytes between nodes"
-        case .claimDelayP50: "from the submission of a task to the grant of the claim on it"
-        case .claimLatencyMean, .claimLatencyP95: "from the request for a claim to its answer"
-        case .reruns: "attempts that were cut short, and made again"
+        case .claimDelayP50: "time from a task's submission until its claim is granted"
+        case .claimLatencyMean, .claimLatencyP95: "time from a claim request to its answer"
+        case .reruns: "attempts that were interrupted and run again"
         case .rerunDelayMean, .rerunDelayMax:
-            "from the end of an attempt that was cut short to the task's next start"
+            "time from the end of an interrupted attempt to the task's next start"
         case .convergence:
-            "from the last incident's end until the imbalance is what it was before the first"
+            "time from the end of the last incident until imbalance is back at its earlier level"
         }
     }
 

@@ -28,7 +28,7 @@ package enum ServiceShape: Hashable, Sendable, StudyValue {
         case "lognormal": self = .lognormal(sigma: try call.take("sigma", 1, in: 0.01...5))
         default:
             throw StudyError(
-                "'\(call.name)' is no shape of run times; there are constant, exponential, "
+                "unknown distribution '\(call.name)'; use one of constant, exponential, "
                     + "uniform, pareto, lognormal")
         }
         try call.finish()

@@ -16,25 +16,24 @@ extension StudyFigure.Kind {
     var caption: String {
         switch self {
         case .lines(_, let measure), .dots(_, let measure):
-            "\(measure.title): \(measure.meaning). Bands and bars are 95 % intervals of the mean "
+            "\(measure.title): \(measure.meaning). Bands and bars are 95 % confidence intervals "
                 + "over seeds."
         case .distribution(.wait):
-            "From submission to the start of the program: how many tasks wait no longer than that. "
+            "Cumulative distribution of the time from submission to the start of the program. "
                 + "Further up and left is better."
         case .distribution(.slowdown):
-            "From submission to the end, over the task's own run time: how many tasks are slowed "
-                + "down by no more than that. Further up and left is better."
+            "Cumulative distribution of the time from submission to end, divided by the task's run "
+                + "time. Further up and left is better."
         case .distribution(.response):
-            "From the submission of a job to the end of its last task. Further up and left is "
+            "Time from a job's submission to the end of its last task. Further up and left is "
                 + "better."
         case .imbalance:
-            "Standard deviation, over all nodes, of the share of cores in use. Lower is better."
+            "Standard deviation of node utilisation. Lower is better."
         case .nodes:
-            "Share of its cores' time for which each node ran tasks, nodes in rising order. A "
-                + "level line is fair."
+            "Utilisation of each node, in ascending order. A flat line is fair."
         case .timeline:
             "Which task ran where and when, in the run with the first seed, on the first nodes. "
-                + "Colours tell neighbours apart."
+                + "Colours only separate adjacent tasks."
         }
     }
 }

@@ -31,7 +31,7 @@ package struct StudyIncident: Hashable, Sendable, StudyValue {
         case "partition": kind = .partition
         default:
             throw StudyError(
-                "'\(call.name)' is no incident; there are loss, slow, partition")
+                "unknown incident '\(call.name)'; use one of loss, slow, partition")
         }
         start = try call.take("at", .seconds(60), in: .zero...longest)
         share = try call.take("share", 0.1, in: 0.0...1)

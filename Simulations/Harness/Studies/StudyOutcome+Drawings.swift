@@ -93,7 +93,7 @@ extension StudyOutcome {
         guard figure.isRelative, let baseline = plan.baseline else {
             return StudyUnits.of(measure, values)
         }
-        return StudyUnits(suffix: ", over that of \(baseline)", factor: 1)
+        return StudyUnits(suffix: ", relative to \(baseline)", factor: 1)
     }
 
     private func bounds(

@@ -38,8 +38,8 @@ package struct StudyParameter: Sendable {
             let value = try Value(text: text)
             guard range.contains(value) else {
                 throw StudyError(
-                    "must lie between \(range.lowerBound.text) and \(range.upperBound.text), "
-                        + "and is \(value.text)")
+                    "must be between \(range.lowerBound.text) and \(range.upperBound.text), "
+                        + "not \(value.text)")
             }
             study[keyPath: path] = value
         }
@@ -55,7 +55,7 @@ package struct StudyParameter: Sendable {
         text = { $0[keyPath: path].text }
         apply = { (study, text) throws(StudyError) in
             let values = try [Value](text: text)
-            guard !values.isEmpty else { throw StudyError("takes one value or several") }
+            guard !values.isEmpty else { throw StudyError("takes one or more values") }
             study[keyPath: path] = values
         }
     }
@@ -73,7 +73,7 @@ package struct StudyParameter: Sendable {
             let values = try [Value](text: text)
             guard !values.isEmpty, values.allSatisfy(range.contains) else {
                 throw StudyError(
-                    "takes one value or several with commas, each between "
+                    "takes one or more comma-separated values, each between "
                         + "\(range.lowerBound.text) and \(range.upperBound.text)")
             }
             study[keyPath: path] = values
@@ -92,7 +92,7 @@ extension FairnessStudy {
     package mutating func set(_ name: String, to value: String) throws(StudyError) {
         guard let parameter = FairnessStudy.parameters.first(where: { $0.name == name }) else {
             let names = FairnessStudy.parameters.map(\.name).joined(separator: ", ")
-            throw StudyError("unknown parameter \(name); there are \(names)")
+            throw StudyError("unknown parameter \(name); use one of \(names)")
         }
         var changed = self
         do throws(StudyError) { try parameter.apply(&changed, value) } catch {

@@ -160,7 +160,7 @@ package struct StudyPlan: Sendable {
             }
         } else {
             guard StudyPlan.isParameter(name), name != StudyPlan.policyName, name != "seed" else {
-                throw StudyError("there is no such parameter, or policies and seeds set it")
+                throw StudyError("no such parameter (policy and seed cannot be set this way)")
             }
             changed.parameters.append(Setting(name: name, value: value))
         }

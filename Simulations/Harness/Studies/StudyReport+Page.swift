@@ -18,7 +18,7 @@ extension StudyReport {
             <body>
             <main>
             <header>
-            <p class="kicker">Magpie · study of fairness</p>
+            <p class="kicker">Magpie · fairness study</p>
             <h1>\(Markup.escaped(plan.title))</h1>
             \(StudyReport.paragraphs(plan.question, style: "lead"))
             \(facts)
@@ -86,7 +86,7 @@ extension StudyReport {
             .map { "\($0.name) = \($0.value)" }
         let words = (shared + policies).joined(separator: " · ")
         return Markup.escaped(
-            (words.isEmpty ? "" : "All runs: \(words) · ") + "other parameters as usual · "
+            (words.isEmpty ? "" : "All runs: \(words) · ") + "other parameters at their defaults · "
                 + "behaviour \(StudyTrial.hexadecimal(outcome.behaviour))")
     }
 

@@ -13,14 +13,14 @@ extension StudyReport {
         }
         let note =
             outcome.plan.seedCount > 1
-            ? "Mean over \(outcome.plan.seedCount) seeds, ± half the interval that holds the true "
-                + "mean 95 times in a hundred (Student's t)."
-            : "One seed: nothing is known of how exact these numbers are."
+            ? "Mean over \(outcome.plan.seedCount) seeds, ± the half-width of the 95 % confidence "
+                + "interval (Student's t)."
+            : "One seed only, so there are no confidence intervals."
         let meanings = measures.map {
             "<div><dt>\(Markup.escaped($0.title))</dt>: <dd>\(Markup.escaped($0.meaning)).</dd></div>"
         }
         return """
-            <section><h2>All numbers</h2>
+            <section><h2>Results</h2>
             <p class="note">\(note)</p>
             \(parts)
             \(comparison(measures))
@@ -44,9 +44,9 @@ extension StudyReport {
             }
         }
         return """
-            <h2 class="next">The same over \(Markup.escaped(baseline))</h2>
-            <p class="note">Each run over the run of \(Markup.escaped(baseline)) with the same seed, \
-            which has the same tasks: what seeds differ by cancels out.</p>
+            <h2 class="next">Relative to \(Markup.escaped(baseline))</h2>
+            <p class="note">Each run is divided by the run of \(Markup.escaped(baseline)) with \
+            the same seed, which has the same tasks, so variation between seeds cancels out.</p>
             \(parts)
             """
     }

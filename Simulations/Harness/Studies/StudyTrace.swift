@@ -64,7 +64,7 @@ package struct StudyTrace: Sendable {
                 throw error.about("line \(number + 1)")
             }
         }
-        guard !jobs.isEmpty else { throw StudyError("the trace holds no tasks") }
+        guard !jobs.isEmpty else { throw StudyError("the trace has no tasks") }
         // Stable, so that what is submitted at one time keeps its order.
         jobs = jobs.enumerated().sorted {
             ($0.element.submitted, $0.offset) < ($1.element.submitted, $1.offset)
@@ -78,7 +78,7 @@ package struct StudyTrace: Sendable {
             .map { $0.split(separator: " ").joined(separator: " ") }
         guard fields.count == 5 else {
             throw StudyError(
-                "\(fields.count) fields, of five: submit,cpu,memory,duration,user")
+                "\(fields.count) fields; expected five: submit,cpu,memory,duration,user")
         }
         let cpus = try number(fields[1], "cpu", in: 0.001...1_024)
         let memory: ByteCount
@@ -95,13 +95,13 @@ package struct StudyTrace: Sendable {
 
     private static func job(_ words: [Substring]) throws(StudyError) -> Job {
         guard words.count >= 3 else {
-            throw StudyError("\(words.count) numbers; a job is submit n mean t1 … tn")
+            throw StudyError("\(words.count) numbers; expected submit n mean t1 … tn")
         }
         guard let count = Int(words[1]), (1...taskCountMax).contains(count) else {
-            throw StudyError("'\(words[1])' is no number of tasks from 1 to \(taskCountMax)")
+            throw StudyError("'\(words[1])' is not a task count from 1 to \(taskCountMax)")
         }
         guard words.count == 3 + count else {
-            throw StudyError("\(words.count - 3) run times of \(count) tasks")
+            throw StudyError("\(words.count - 3) run times for \(count) tasks")
         }
         _ = try time(String(words[2]), "mean")
         var services: [Int64] = []
@@ -119,11 +119,13 @@ package struct StudyTrace: Sendable {
     private static func number(
         _ text: String, _ name: String, in range: ClosedRange<Double>
     ) throws(StudyError) -> Double {
-        guard let value = Double(text) else { throw StudyError("\(name): '\(text)' is no number") }
+        guard let value = Double(text) else {
+            throw StudyError("\(name): '\(text)' is not a number")
+        }
         guard range.contains(value) else {
             throw StudyError(
-                "\(name) must lie between \(range.lowerBound.text) and "
-                    + "\(range.upperBound.text), and is \(text)")
+                "\(name) must be between \(range.lowerBound.text) and "
+                    + "\(range.upperBound.text), not \(text)")
         }
         return value
     }

@@ -15,7 +15,7 @@ extension Int: StudyValue {
     /// A whole number; underscores may divide it.
     package init(text: String) throws(StudyError) {
         guard let value = Int(text.filter { $0 != "_" }) else {
-            throw StudyError("'\(text)' is no whole number")
+            throw StudyError("'\(text)' is not a whole number")
         }
         self = value
     }
@@ -28,7 +28,7 @@ extension UInt64: StudyValue {
     /// A whole number from 0.
     package init(text: String) throws(StudyError) {
         guard let value = UInt64(text) else {
-            throw StudyError("'\(text)' is no whole number from 0")
+            throw StudyError("'\(text)' is not a non-negative whole number")
         }
         self = value
     }
@@ -41,7 +41,7 @@ extension Double: StudyValue {
     /// A number with a point; `nan` and `inf` are none.
     package init(text: String) throws(StudyError) {
         guard let value = Double(text), value.isFinite else {
-            throw StudyError("'\(text)' is no number")
+            throw StudyError("'\(text)' is not a number")
         }
         self = value
     }
@@ -65,7 +65,7 @@ extension Duration: StudyValue {
         let number = text.dropLast(unit?.name.count ?? 0)
         let scale = Double(unit?.nanoseconds ?? 1_000_000_000)
         guard let value = Double(number), value.isFinite, (value * scale).magnitude < 9e18 else {
-            throw StudyError("'\(text)' is no duration such as 40ms, 8s or 1h")
+            throw StudyError("'\(text)' is not a duration such as 40ms, 8s or 1h")
         }
         self = .nanoseconds(Int64((value * scale).rounded()))
     }
@@ -99,7 +99,7 @@ package struct ByteCount: Hashable, Comparable, StudyValue {
         let unit = ByteCount.units.first { text.hasSuffix($0.name) }
         let number = UInt64(text.dropLast(unit == nil ? 0 : 1))
         guard let number, number < 1 << 20 || unit == nil else {
-            throw StudyError("'\(text)' is no amount of memory such as 64M or 4G")
+            throw StudyError("'\(text)' is not an amount of memory such as 64M or 4G")
         }
         bytes = number << (unit?.shift ?? 0)
     }
@@ -143,11 +143,11 @@ package struct DelayRange: Hashable, StudyValue {
     package init(text: String) throws(StudyError) {
         let ends = text.split(separator: "-", omittingEmptySubsequences: false)
         guard (1...2).contains(ends.count), let first = ends.first, let last = ends.last else {
-            throw StudyError("'\(text)' is no range such as 100us-600us")
+            throw StudyError("'\(text)' is not a range such as 100us-600us")
         }
         self.init(try Duration(text: String(first)), try Duration(text: String(last)))
         guard least >= .zero, least <= most, most <= .seconds(60) else {
-            throw StudyError("'\(text)' must rise, from 0s or more to 60s or less")
+            throw StudyError("'\(text)' must be an ascending range within 0s to 60s")
         }
     }
 

@@ -80,7 +80,7 @@ package struct SwimReport: Sendable {
     package var text: String {
         var lines = ["\(Format.count(nodeCount)) nodes, seed \(seed)", ""]
         let cells = rows.map(SwimReport.cells)
-        let head = ["", "theory", "ours", "95 % interval", "runs", "verdict"]
+        let head = ["", "theory", "measured", "95 % interval", "runs", "verdict"]
         let widths = head.indices.map { column in
             ([head] + cells).map { $0[column].count }.max() ?? 0
         }

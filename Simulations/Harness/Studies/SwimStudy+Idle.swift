@@ -27,15 +27,16 @@ extension SwimStudy {
         let busiest = perPeriod.max() ?? 0
         return detectionRows(probed, since: begin) + [
             SwimRow(
-                "packets a node and period", unit: "",
+                "packets per node per period", unit: "",
                 theory: theory.packetsPerPeriod, samples: perPeriod),
             SwimRow(
-                "the same of the busiest node", unit: "",
+                "packets per period, busiest node", unit: "",
                 theory: theory.packetsOfBusiest(periods: periods),
                 measured: busiest),
-            SwimRow("bytes a node and period", unit: "B", theory: nil, samples: bytes),
+            SwimRow("bytes per node per period", unit: "B", theory: nil, samples: bytes),
             SwimRow(
-                "the same of the busiest node", unit: "B", theory: nil, measured: bytes.max() ?? 0),
+                "bytes per period, busiest node", unit: "B", theory: nil, measured: bytes.max() ?? 0
+            ),
         ]
     }
 
@@ -50,7 +51,7 @@ extension SwimStudy {
         func found(within count: Int) -> [Double] { waits.map { $0 <= Double(count) ? 1 : 0 } }
         let shares = (1...3).map { count in
             SwimRow(
-                "of those, share within \(count)", unit: "",
+                "fraction probed within \(count)", unit: "",
                 theory: 1 - theory.unprobedShare(after: count), samples: found(within: count))
         }
         return [

@@ -118,7 +118,7 @@ package struct SwimStudy: Sendable {
         }
         return [
             SwimRow(
-                "a node joins: all show it", unit: "s", theory: theory.secondsToAll(), samples: all,
+                "join seen by all nodes", unit: "s", theory: theory.secondsToAll(), samples: all,
                 of: eventCount)
         ]
     }
@@ -134,7 +134,7 @@ package struct SwimStudy: Sendable {
         }
         return [
             SwimRow(
-                "a node leaves: all show it", unit: "s", theory: secondsToLeave, samples: all,
+                "leave seen by all nodes", unit: "s", theory: secondsToLeave, samples: all,
                 of: eventCount)
         ]
     }
@@ -162,10 +162,10 @@ package struct SwimStudy: Sendable {
         }
         return [
             SwimRow(
-                "a node fails: the first shows it", unit: "s",
+                "failure seen by the first node", unit: "s",
                 theory: theory.secondsToFirstDeath, samples: times.map(\.first), of: eventCount),
             SwimRow(
-                "a node fails: all show it", unit: "s",
+                "failure seen by all nodes", unit: "s",
                 theory: theory.secondsToFirstDeath + theory.secondsToAll(),
                 samples: times.map(\.all), of: eventCount),
         ]

@@ -34,8 +34,8 @@ package struct ClaimRace: Sendable {
 extension Validation {
     static let claimRace = ValidationCase(
         name: "claims",
-        source: "n nodes that wait D on average, L until they see a claim: exponential waits "
-            + "1 + (n − 1)(1 − e^(−L/D)), even ones up to B: 1 + n L/B − (L/B)^n requests",
+        source: "requests from n nodes that see a claim after L: 1 + (n − 1)(1 − e^(−L/D)) for "
+            + "exponential waits of mean D, 1 + n L/B − (L/B)^n for uniform waits up to B",
         drives: "production: StealPolicy.wait, policies memoryless and random"
     ) { scale, mutation in
         let races = [
@@ -52,7 +52,7 @@ extension Validation {
                     published: 1 + others * (1 - exponential(-race.share))),
                 claims(
                     by: .random(upTo: claimScale), race, scale, mutation,
-                    name: "even waits, n = \(race.nodes), L/B = \(race.share)",
+                    name: "uniform waits, n = \(race.nodes), L/B = \(race.share)",
                     published: 1 + Double(race.nodes) * race.share - late),
             ]
         }

@@ -34,7 +34,7 @@ extension Validation {
                     "residue, k = \(row.patience)", published: row.residue,
                     tolerance: row.digit, ours: ours[0], widthMax: widthMax),
                 ValidationRow(
-                    "tellings per site, k = \(row.patience)", published: row.traffic,
+                    "messages per site, k = \(row.patience)", published: row.traffic,
                     tolerance: 0.005, ours: ours[1]),
             ]
         }
@@ -45,8 +45,9 @@ extension Validation {
 
     static let tablePush = ValidationCase(
         name: "table-push",
-        source: "El-Ansary et al. 2003: n − 1 messages tell all; Kermack and McKendrick 1927: of a "
-            + "share s₀ that was left out, s = s₀·e^−(1−s) stays so when each who knows tells one",
+        source:
+            "El-Ansary et al. 2003: n − 1 messages reach all nodes; Kermack and McKendrick 1927: "
+            + "one random forward per node reduces a missed fraction s₀ to s = s₀·e^−(1−s)",
         drives: "production: TableReplica's eager push"
     ) { scale, mutation in
         let sizes = scale == .small ? [100] : [200, 1_000]
@@ -73,7 +74,7 @@ extension Validation {
                     "residue, nothing lost, \(size) nodes", published: 0, tolerance: 0,
                     ours: whole[0]),
                 ValidationRow(
-                    "messages per node, \(size) nodes: those, and one by chance",
+                    "messages per node, \(size) nodes, tree and random",
                     published: 2 * Double(size - 1) / Double(size), tolerance: 1e-9, ours: whole[1]),
                 ValidationRow(
                     "residue, the first message lost, \(size) nodes",
@@ -94,7 +95,7 @@ extension Validation {
 
     static let gossipRounds = ValidationCase(
         name: "gossip-rounds",
-        source: "Pittel 1987; Daknama et al. 2020: pushing to one other per round takes "
+        source: "Pittel 1987; Daknama et al. 2020: pushing to one peer per round takes "
             + "log₂ n + ln n + 1.182 rounds",
         drives: "production: Membership's rumours"
     ) { scale, mutation in
@@ -115,7 +116,7 @@ extension Validation {
 
     static let detection = ValidationCase(
         name: "detection",
-        source: "Das et al. 2002, SWIM: periods until the first probe of a member that crashed, "
+        source: "Das et al. 2002, SWIM: periods until the first probe of a crashed member, "
             + "e/(e − 1)",
         drives: "production: Membership's probes"
     ) { scale, mutation in

@@ -42,7 +42,7 @@ package struct ValidationReport: Sendable {
         let width = (names.max() ?? 0) + 4
         var lines = [
             ValidationReport.line(
-                ["", "published", "ours", "interval", "verdict"], nameWidth: width)
+                ["", "published", "measured", "interval", "verdict"], nameWidth: width)
         ]
         for part in parts {
             lines += ["", "\(part.name): \(part.source)", "  (\(part.drives))"]

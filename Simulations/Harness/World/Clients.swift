@@ -245,13 +245,13 @@ extension World {
     func replied(_ request: RequestID, _ reply: NodeReply, by machine: Machine) {
         guard let entry = clients.answered(request) else {
             return checker.fail(
-                "\(machine.name) answers request \(request.value) twice", at: now)
+                "\(machine.name) answered request \(request.value) twice", at: now)
         }
         let wait = now - entry.asked
         // Who leaves waits for its tasks to end, and for a cut to be over.
         if wait > answerMax, entry.purpose != .join, entry.purpose != .leave {
             checker.fail(
-                "\(machine.name) answers request \(request.value) (\(entry.purpose)) after "
+                "\(machine.name) answered request \(request.value) (\(entry.purpose)) late, after "
                     + "\(Trace.seconds(wait)) s", at: now)
         }
         // What somebody says of whom nobody hears is good for nothing: the client asks others, too.
@@ -264,7 +264,7 @@ extension World {
             if refusal.code == .notFound, clients.jobs[number].spec.rootfs != .host { break }
             if [.conflict, .invalid, .notFound].contains(refusal.code) {
                 checker.fail(
-                    "task \(clients.jobs[number].id) is refused by \(machine.name): "
+                    "task \(clients.jobs[number].id) was refused by \(machine.name): "
                         + refusal.message, at: now)
             }
         case (.cancel(let number), .accepted):
@@ -297,8 +297,8 @@ extension World {
         if isChecked { counts.acknowledgements += 1 }
         if isChecked, copies < 1 || holders.count < copies {
             checker.fail(
-                "task \(task) is acknowledged by \(machine.name) with \(copies) copies, but "
-                    + "\(holders.count) disks hold it", at: now)
+                "task \(task) was acknowledged by \(machine.name) with \(copies) copies, but "
+                    + "only \(holders.count) disks hold it", at: now)
         }
         for holder in holders {
             let disk = DiskIdentity(machine: holder.index, incarnation: holder.incarnation)

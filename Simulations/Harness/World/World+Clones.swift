@@ -83,12 +83,14 @@ extension World {
             return restart(machine, after: span(.seconds(1), .seconds(4)))
         }
         guard let impostor, wasCopyAround else {
-            return checker.fail("\(machine.name) stops without a clone: \(reason)", at: now)
+            return checker.fail(
+                "\(machine.name) stopped although no duplicate exists: \(reason)", at: now)
         }
         counts.clonesStopped += 1
         if machine === impostor { return end(impostor) }
         guard machine.key.id == impostor.key.id else {
-            return checker.fail("\(machine.name) stops for another's clone: \(reason)", at: now)
+            return checker.fail(
+                "\(machine.name) stopped because of another node's duplicate: \(reason)", at: now)
         }
         // The copy has lived for longer: a person ends it, and starts the original again.
         crash(machine)

@@ -36,7 +36,7 @@ extension World {
                 if machine === impostor { end(machine) }
                 return
             }
-            return checker.fail("\(machine.name) does not start: \(error.message)", at: now)
+            return checker.fail("\(machine.name) failed to start: \(error.message)", at: now)
         }
         queue.insert(.report(machine.index, life: machine.life), at: now)
         if isNew, !founding { queue.insert(.join(machine.index, life: machine.life), at: now) }

@@ -56,8 +56,8 @@ extension World {
         counts.imageCopies += 1
         guard others + 1 < copies else { return }
         checker.fail(
-            "\(machine.name) says that \(copies) disks hold \(image.name), but \(others) other "
-                + "disks do", at: now)
+            "\(machine.name) reported \(copies) copies of \(image.name), but \(others) other "
+                + "disks hold it", at: now)
     }
 
     /// A container is made from an image only where all of it is.
@@ -65,6 +65,6 @@ extension World {
         guard let digest = spec.rootfs.imageDigest, let image = library.image(digest),
             !machine.images.isComplete(image)
         else { return }
-        checker.fail("\(machine.name) makes \(id) from an image that is not there", at: now)
+        checker.fail("\(machine.name) created \(id) from a missing image", at: now)
     }
 }

@@ -30,7 +30,7 @@ extension World {
             let holders = machines.filter { $0.disk[.task, job.id.value.bytes] != nil }
             guard holders.count == 1, holders[0] === machine else { continue }
             checker.fail(
-                "\(machine.name) has left, and no other disk holds task \(job.id)", at: now)
+                "\(machine.name) left, but no other disk holds task \(job.id)", at: now)
         }
     }
 

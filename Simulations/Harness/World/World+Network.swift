@@ -43,7 +43,7 @@ extension World {
 
     private func checkSize(_ bytes: [UInt8], _ most: Int, _ machine: Machine) {
         if bytes.count > most {
-            checker.fail("\(machine.name) sends \(bytes.count) bytes, of \(most) at most", at: now)
+            checker.fail("\(machine.name) sent \(bytes.count) bytes; the limit is \(most)", at: now)
         }
     }
 

@@ -35,7 +35,8 @@ extension World {
             machine.isLeader = leader != nil && leader == machine.node?.id
         case .notice(.error, let text):
             if text.contains("this node's key"), !wasCopyAround {
-                checker.fail("\(machine.name) believes in a clone: \(text)", at: now)
+                checker.fail(
+                    "\(machine.name) reported a duplicate that does not exist: \(text)", at: now)
             }
         case .memberChanged(let node, .evicted):
             shutOut(node)
@@ -74,14 +75,14 @@ extension World {
     func checkStart(of id: ContainerID, on machine: Machine) {
         guard machine.node?.task(id.task)?.isCancelRequested == true else { return }
         checker.fail(
-            "\(machine.name) starts \(id), though it knows that the task was canceled", at: now)
+            "\(machine.name) started \(id) although it knew that the task was canceled", at: now)
     }
 
     /// What waits in a node is bounded.
     func checkQueues(of machine: Machine) {
         for queue in machine.node?.queues ?? [] where queue.count > queue.countMax {
             checker.fail(
-                "\(machine.name) has \(queue.count) \(queue.name), of \(queue.countMax) at most",
+                "\(machine.name) has \(queue.count) \(queue.name); the limit is \(queue.countMax)",
                 at: now)
         }
     }

@@ -83,7 +83,7 @@ extension World {
         while checker.violation == nil, now < end, !isFormed {
             run(until: min(end, now + 250_000_000))
         }
-        if !isFormed { checker.fail("the cluster does not form", at: now) }
+        if !isFormed { checker.fail("the cluster did not form", at: now) }
     }
 
     private var isFormed: Bool {

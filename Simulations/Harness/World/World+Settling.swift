@@ -21,16 +21,17 @@ extension World {
     private var unsettled: String? {
         for machine in present {
             guard let node = machine.node else { return "\(machine.name) is down" }
-            if machine.frozenUntil > now { return "\(machine.name) stands still" }
+            if machine.frozenUntil > now { return "\(machine.name) is frozen" }
             if !node.isMember { return "\(machine.name) has not joined" }
         }
         if isCopyAround, let impostor {
-            return "\(impostor.name), a copy, goes on: \(impostor.node == nil ? "down" : "running")"
+            return
+                "duplicate \(impostor.name) remains: \(impostor.node == nil ? "down" : "running")"
         }
         for job in clients.jobs {
             if let reason = unsettled(job) { return reason }
         }
-        if absentees.isEmpty, checker.isAnythingLive { return "a program still runs" }
+        if absentees.isEmpty, checker.isAnythingLive { return "a task is still running" }
         for machine in present where !machine.runtime.isEmpty {
             let rest = machine.runtime.ids.first.map(\.description) ?? ""
             return "\(machine.name) still has container \(rest)"
@@ -64,7 +65,8 @@ extension World {
             if job.mustShowNewerFields(unlessAway: isAway),
                 machine.node?.newerFields(of: job.id).isEmpty == true
             {
-                return "\(machine.name) has lost what a newer version wrote of task \(job.id)"
+                return
+                    "\(machine.name) lost the fields that a newer version wrote to task \(job.id)"
             }
         }
         return nil
@@ -104,7 +106,7 @@ extension World {
             guard let node = machine.node else { continue }
             let alive = node.aliveCount
             if alive != count {
-                return "\(machine.name) sees \(alive) members alive, of \(count)"
+                return "\(machine.name) sees \(alive) of \(count) members alive"
             }
             if !node.hasLease { return "\(machine.name) has no lease" }
             let own = node.tableBytes()
@@ -116,11 +118,11 @@ extension World {
             for member in node.nodes(at: machine.clock.local(at: now)) {
                 guard let known = present.first(where: { $0.key.id == member.id }) else { continue }
                 if member.runningCount != 0, !mayHang {
-                    return "\(machine.name) believes that \(member.name) has "
+                    return "\(machine.name) shows \(member.name) running "
                         + "\(member.runningCount) tasks"
                 }
                 if member.version != version(of: known) {
-                    return "\(machine.name) believes that \(member.name) is of version "
+                    return "\(machine.name) shows \(member.name) at version "
                         + member.version
                 }
             }
@@ -138,7 +140,7 @@ extension World {
                     + "and \(String(describing: there))"
             }
         }
-        return ", though not in what they show"
+        return ", although every task has the same status"
     }
 
     /// Fails with what is not settled.
@@ -146,7 +148,7 @@ extension World {
         guard checker.violation == nil, let unsettled else { return }
         let minority = absentees.sorted().map { machines[$0].name }.joined(separator: ", ")
         checker.fail(
-            "not settled by the end\(minority.isEmpty ? "" : " without \(minority)"): "
+            "the cluster did not converge\(minority.isEmpty ? "" : " without \(minority)"): "
                 + unsettled, at: now)
     }
 
@@ -157,7 +159,7 @@ extension World {
         while checker.violation == nil, let (request, entry) = clients.unanswered(upTo: last) {
             guard now < end else {
                 return checker.fail(
-                    "\(place(entry.machine).name) has never answered request \(request.value) "
+                    "\(place(entry.machine).name) never answered request \(request.value) "
                         + "(\(entry.purpose))", at: now)
             }
             run(until: min(end, now + 500_000_000))

@@ -45,7 +45,7 @@ extension World {
     /// A node that knows its CPU to be used up may claim a task to close it, but not to run it.
     func checkRoom(for id: ContainerID, on machine: Machine) {
         guard machine.use.grantedWhileBusy.contains(id) else { return }
-        checker.fail("\(machine.name) takes \(id) while its tasks use all its CPU", at: now)
+        checker.fail("\(machine.name) took \(id) while its tasks use all its CPU", at: now)
     }
 
     private func isSaturated(_ machine: Machine) -> Bool {

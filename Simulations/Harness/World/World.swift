@@ -231,7 +231,8 @@ package final class World {
         }
         machine.spinCount += 1
         if machine.spinCount > World.spinMax {
-            checker.fail("\(machine.name) wants to be woken at once again and again", at: now)
+            checker.fail(
+                "\(machine.name) is in a busy loop: its deadline does not advance", at: now)
         }
     }
 

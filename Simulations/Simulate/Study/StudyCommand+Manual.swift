@@ -4,26 +4,29 @@ extension StudyCommand {
     /// What `--help` says of study files.
     static var manual: String {
         """
-        A study file in short (Docs/Studies.md has all of it):
+        Example: simulate study delay.yaml --set tasks=100 --seeds 1
+
+        A study file looks like this (see Docs/Studies.md for the full format):
 
           title: How steep should the delay be?
           question: What does a steeper slope buy, and what does it cost?
-          parameters: {nodes: 50, load: 0.8, tasks: 2000}   # of all runs
+          parameters: {nodes: 50, load: 0.8, tasks: 2000}   # shared by all runs
           sweeps: {slope: [5ms, 20ms, 80ms]}                # all combinations are run
-          policies: ["proportional(slope=$slope)", central] # $name: a value that is swept
+          policies: ["proportional(slope=$slope)", central] # $name is a swept value
           seeds: 5                                          # or {first: 1, count: 5}
-          measures: [jain, wait_p99, claims_wasted]         # what tables show
+          measures: [jain, wait_p99, claims_wasted]         # table columns
           plots:
             - {plot: lines, x: slope, y: jain}
 
-        Kinds of plots: lines (x, y), dots (measure, rows), distribution (of), imbalance, nodes, \
-        timeline (from, to). All take title, caption and at (only these values of what is swept).
+        Plot types: lines (x, y), dots (measure, rows), distribution (of), imbalance, nodes, \
+        timeline (from, to). All accept title, caption and at (a filter on swept values).
 
-        Each finished run is a line in DIR/runs.jsonl. After an interruption the same command goes \
-        on; after a change only what is new is run. Written are DIR/report.html, results.json, \
-        results.csv and plots/*.svg. Exit code 1 says that a run broke a promise.
+        Each finished run is saved as a line in DIR/runs.jsonl. Repeat the command to resume \
+        after an interruption; after a change, only new runs are computed. The output is \
+        DIR/report.html, results.json, results.csv and plots/*.svg. The exit code is 1 if a run \
+        violates an invariant.
 
-        Parameters:
+        Parameters (unit; default):
         \(parameters)
 
         Measures:

@@ -7,34 +7,39 @@ import SimulationHarness
 struct StudyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "study",
-        abstract: "Run a study that a file describes; writes numbers, plots and a page.",
+        abstract: "Run a scheduling study from a YAML file and write a report.",
         discussion: StudyCommand.manual)
 
-    @Argument(help: "The study, in YAML.")
+    @Argument(help: "Study file, in YAML.")
     var file: String
 
-    @Option(help: "The folder for results; 'study-' and the file's name unless given.")
+    @Option(
+        help: ArgumentHelp(
+            "Directory for the results. Defaults to study-NAME for the file NAME.yaml.",
+            valueName: "dir"))
     var out: String?
 
-    @Option(help: "How many runs at a time; as many as there are cores unless given.")
+    @Option(
+        help: ArgumentHelp(
+            "Number of runs in parallel. Defaults to the number of cores.", valueName: "count"))
     var jobs: Int?
 
     @Option(
         name: .customLong("set"),
         help: ArgumentHelp(
-            "Give a parameter another value than the file does, to try it out small.",
+            "Override a parameter of the study file. Can be repeated.",
             valueName: "name=value"))
     var settings: [String] = []
 
-    @Option(help: "How many seeds, whatever the file says.")
+    @Option(help: ArgumentHelp("Override the number of seeds.", valueName: "count"))
     var seeds: Int?
 
     func validate() throws {
         guard (1...1_024).contains(jobs ?? 1) else {
-            throw ValidationError("--jobs must lie between 1 and 1,024")
+            throw ValidationError("--jobs must be between 1 and 1,024")
         }
         guard (1...StudyPlan.seedsMax).contains(seeds ?? 1) else {
-            throw ValidationError("--seeds must lie between 1 and \(StudyPlan.seedsMax)")
+            throw ValidationError("--seeds must be between 1 and \(StudyPlan.seedsMax)")
         }
         _ = try plan()
     }

@@ -30,7 +30,7 @@ struct StudyFile {
         let entries = try root.entries(of: StudyFile.keys)
         guard let title = entries["title"], let question = entries["question"],
             let policies = entries["policies"]
-        else { throw root.failure("title, question and policies are needed") }
+        else { throw root.failure("title, question and policies are required") }
         var plan = StudyPlan(
             title: try title.text(), question: try question.text(),
             policies: try StudyFile.policies(policies), measures: StudyFile.usualMeasures,
@@ -85,15 +85,15 @@ struct StudyFile {
 
     private static func content(of path: String, sizeBytesMax: Int) throws -> String {
         guard let data = FileManager.default.contents(atPath: path) else {
-            throw StudyFileError(file: path, line: nil, message: "the file can't be read")
+            throw StudyFileError(file: path, line: nil, message: "cannot read the file")
         }
         guard data.count <= sizeBytesMax else {
             throw StudyFileError(
                 file: path, line: nil,
-                message: "has \(data.count) bytes; \(sizeBytesMax) are allowed")
+                message: "has \(data.count) bytes; at most \(sizeBytesMax) are allowed")
         }
         guard let text = String(data: data, encoding: .utf8) else {
-            throw StudyFileError(file: path, line: nil, message: "is not in UTF-8")
+            throw StudyFileError(file: path, line: nil, message: "is not valid UTF-8")
         }
         return text
     }
@@ -119,7 +119,7 @@ struct StudyFile {
                 policies.append(StudyPlan.Setting(name: text, value: text))
             }
             guard policies.dropLast().allSatisfy({ $0.name != policies.last?.name }) else {
-                throw part.failure("'\(policies.last?.name ?? "")' is there twice")
+                throw part.failure("'\(policies.last?.name ?? "")' is listed twice")
             }
         }
         return policies
@@ -151,7 +151,7 @@ struct StudyFile {
                 return text
             }
             guard Set(values).count == values.count else {
-                throw list.failure("has a value twice")
+                throw list.failure("has a duplicate value")
             }
             if StudyPlan.isParameter(name) { try checkName(name, list) }
             return StudyPlan.Sweep(name: name, values: values)
@@ -177,10 +177,10 @@ struct StudyFile {
     private static func checkName(_ name: String, _ node: StudyNode) throws {
         guard StudyPlan.isParameter(name) else {
             let names = FairnessStudy.parameters.map(\.name).joined(separator: ", ")
-            throw node.failure("there is no such parameter; there are \(names)")
+            throw node.failure("no such parameter; use one of \(names)")
         }
         guard !["policy", "seed"].contains(name) else {
-            throw node.failure("is set by 'policies' and 'seeds'")
+            throw node.failure("cannot be set here; use 'policies' or 'seeds'")
         }
     }
 
@@ -200,14 +200,14 @@ struct StudyFile {
         for sweep in plan.sweeps {
             let node = entries["sweeps"] ?? root
             guard !plan.parameters.contains(where: { $0.name == sweep.name }) else {
-                throw node.failure("\(sweep.name) stands in 'parameters', too")
+                throw node.failure("\(sweep.name) is also set in 'parameters'; remove one")
             }
             let isUsed = values.contains { StudyPlan.uses(sweep.name, in: $0) }
             guard StudyPlan.isParameter(sweep.name) || isUsed else {
                 let names = FairnessStudy.parameters.map(\.name).joined(separator: ", ")
                 throw node.failure(
-                    "\(sweep.name) is no parameter, and no value uses it as $\(sweep.name); "
-                        + "parameters are \(names)")
+                    "\(sweep.name) is not a parameter, and no value uses it as $\(sweep.name); "
+                        + "the parameters are \(names)")
             }
         }
         if let problem = StudyFile.problem(of: plan) {
@@ -219,7 +219,7 @@ struct StudyFile {
     /// What keeps a plan's runs from being made, in words; `nil` when nothing does.
     private static func problem(of plan: StudyPlan) -> String? {
         guard plan.runCount <= StudyPlan.runsMax else {
-            return "makes more than \(StudyPlan.runsMax) runs: fewer values, policies or seeds"
+            return "needs more than \(StudyPlan.runsMax) runs; use fewer values, policies or seeds"
         }
         for cell in plan.cells {
             do throws(StudyError) {

@@ -41,11 +41,11 @@ struct StudyNode {
     /// The entries of a mapping, in the order of the file.
     func entries() throws -> [(name: String, value: StudyNode)] {
         guard case .mapping(let mapping) = node else {
-            throw failure("is to be a list of names with values (name: value)")
+            throw failure("must be a mapping (name: value)")
         }
         return try mapping.map { key, value in
             guard case .scalar(let scalar) = key else {
-                throw failure("a name is to be a word")
+                throw failure("a key must be a plain string")
             }
             let name = scalar.string
             return (
@@ -63,7 +63,7 @@ struct StudyNode {
         for (name, value) in entries where !allowed.contains(name) {
             throw StudyFileError(
                 file: file, line: value.keyLine,
-                message: "\(value.subject): there is no such key; there are "
+                message: "\(value.subject): unknown key; use one of "
                     + allowed.joined(separator: ", "))
         }
         return Dictionary(entries.map { ($0.name, $0.value) }) { first, _ in first }
@@ -79,10 +79,10 @@ struct StudyNode {
     /// The parts of a list, of which there is at least one.
     func list(max bound: Int) throws -> [StudyNode] {
         guard case .sequence(let sequence) = node else {
-            throw failure("is to be a list: [a, b], or lines that begin with '- '")
+            throw failure("must be a list: [a, b], or lines that begin with '- '")
         }
         guard (1...bound).contains(sequence.count) else {
-            throw failure("is to have 1 to \(bound) entries, and has \(sequence.count)")
+            throw failure("must have 1 to \(bound) entries, not \(sequence.count)")
         }
         return sequence.enumerated().map { index, part in
             StudyNode(
@@ -94,7 +94,7 @@ struct StudyNode {
     /// A value as it is written.
     func text() throws -> String {
         guard case .scalar(let scalar) = node else {
-            throw failure("is to be a single value")
+            throw failure("must be a single value")
         }
         let text = scalar.string
         // What is written as '' is meant to be empty.
@@ -115,7 +115,7 @@ struct StudyNode {
         let text = try text()
         guard let number = Number(text.filter { $0 != "_" }), range.contains(number) else {
             throw failure(
-                "'\(text)' is to be a whole number from \(range.lowerBound) to \(range.upperBound)")
+                "'\(text)' must be a whole number from \(range.lowerBound) to \(range.upperBound)")
         }
         return number
     }
@@ -124,7 +124,7 @@ struct StudyNode {
     func number() throws -> Double {
         let text = try text()
         guard let number = Double(text), number.isFinite, number >= 0 else {
-            throw failure("'\(text)' is to be a number from 0")
+            throw failure("'\(text)' must be a non-negative number")
         }
         return number
     }
@@ -134,7 +134,7 @@ struct StudyNode {
         let text = try text()
         guard let word = words.first(where: { $0.name == text }) else {
             let names = words.map(\.name).joined(separator: ", ")
-            throw failure("there is no '\(text)'; there are \(names)")
+            throw failure("unknown value '\(text)'; use one of \(names)")
         }
         return word.meaning
     }
@@ -148,13 +148,13 @@ struct StudyNode {
             .composer(let context, let problem, let mark, _):
             let prefix = context.map { "\($0.text): " } ?? ""
             return StudyFileError(
-                file: file, line: mark.line, message: "is no YAML: \(prefix)\(problem)")
+                file: file, line: mark.line, message: "invalid YAML: \(prefix)\(problem)")
         case .duplicatedKeysInMapping(let names, let context):
             return StudyFileError(
                 file: file, line: context.mark.line,
-                message: "\(names.sorted().joined(separator: ", ")): stands there twice")
+                message: "\(names.sorted().joined(separator: ", ")): duplicate key")
         default:
-            return StudyFileError(file: file, line: nil, message: "is no YAML: \(error)")
+            return StudyFileError(file: file, line: nil, message: "invalid YAML: \(error)")
         }
     }
 }

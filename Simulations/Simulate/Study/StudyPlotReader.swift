@@ -26,7 +26,7 @@ struct StudyPlotReader {
     /// The figure.
     func figure() throws -> StudyFigure {
         guard let kindNode = try node.entries().first(where: { $0.name == "plot" })?.value else {
-            throw node.failure("lacks 'plot', which says what is shown: \(names)")
+            throw node.failure("needs 'plot', one of \(names)")
         }
         let kind = try kindNode.word(of: Kind.allCases.map { ($0.rawValue, $0) })
         let entries = try node.entries(of: StudyPlotReader.commonKeys + kind.keys)
@@ -40,15 +40,15 @@ struct StudyPlotReader {
         figure.isRelative =
             try entries["relative"]?.word(of: [("yes", true), ("no", false)]) ?? false
         guard !figure.isRelative || plan.baseline != nil else {
-            throw node.failure("is relative to nothing: 'baseline' names no policy")
+            throw node.failure("'relative' needs a 'baseline' policy in the study")
         }
         if let at = entries["at"] { figure.only = try selection(at) }
         let count = figure.facets(of: plan).count
         guard count <= StudyFigure.drawingsMax else {
             throw node.failure(
-                "would be \(count) drawings, one for each combination of what is neither on an "
-                    + "axis nor a colour; \(StudyFigure.drawingsMax) are allowed: name values "
-                    + "under 'at'")
+                "needs \(count) panels, one for each combination of the sweeps that are not an "
+                    + "axis or a series; at most \(StudyFigure.drawingsMax) are allowed, so select "
+                    + "values with 'at'")
         }
         return figure
     }
@@ -80,7 +80,7 @@ struct StudyPlotReader {
         case .timeline:
             let from = try entries["from"]?.number() ?? 0
             let to = try entries["to"]?.number() ?? from + 60
-            guard to > from else { throw node.failure("'to' is to be later than 'from'") }
+            guard to > from else { throw node.failure("'to' must be later than 'from'") }
             return .timeline(from: from, to: to)
         }
     }
@@ -107,13 +107,13 @@ struct StudyPlotReader {
             String($0.drop { $0 == " " }.reversed().drop { $0 == " " }.reversed())
         }
         guard (1...2).contains(parts.count) else {
-            throw node.failure("'\(text)' is to be a name, or two with a '/' between them")
+            throw node.failure("'\(text)' must be a name, or two names separated by '/'")
         }
         for part in parts {
             guard let sweep = plan.sweeps.first(where: { $0.name == part }) else {
                 if parts.count == 2, StudyPlan.isParameter(part) { continue }
                 let names = plan.sweeps.map(\.name).joined(separator: ", ")
-                throw node.failure("'\(part)' is not varied; there are \(names)")
+                throw node.failure("'\(part)' is not swept; use one of \(names)")
             }
             guard sweep.values.allSatisfy(StudyPlan.isNumber) else {
                 throw node.failure("the values of '\(part)' are neither numbers nor durations")

@@ -92,8 +92,8 @@ struct StudyRunner {
             store.undisturbed {
                 FileHandle.standardError.write(
                     Data(
-                        ("\ninterrupted: what was finished of \(total) runs is in \(store.path); "
-                            + "the same command goes on from there\n").utf8))
+                        ("\ninterrupted: the finished runs (of \(total)) are saved in \(store.path); "
+                            + "repeat the command to resume\n").utf8))
                 exit(128 + SIGINT)
             }
         }
@@ -102,12 +102,12 @@ struct StudyRunner {
     }
 
     private func tell(known: Int, of total: Int, in store: StudyStore) {
-        if known > 0 { say("\(known) of \(total) runs are in \(store.path) already\n") }
+        if known > 0 { say("\(known) of \(total) runs are already in \(store.path)\n") }
         let others = store.records.count - known
         guard others > 0 else { return }
         say(
-            "\(others) runs in \(store.path) are of other parameters, or of a program that behaved "
-                + "differently: they are left out\n")
+            "\(others) runs in \(store.path) have other parameters or come from a simulator "
+                + "that behaves differently; ignoring them\n")
     }
 
     private func words(_ trial: StudyTrial) -> String {

@@ -24,21 +24,22 @@ final class StudyStore: Sendable {
         self.path = path
         let descriptor = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0o644)
         guard descriptor >= 0 else {
-            throw StudyStore.failure(path, "can't be opened: \(StudyStore.cause)")
+            throw StudyStore.failure(path, "cannot open the file: \(StudyStore.cause)")
         }
         do {
             guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
                 throw StudyStore.failure(
                     path,
-                    "is in use by another 'simulate study': wait for it, or name another "
-                        + "folder with --out")
+                    "is in use by another 'simulate study'; wait for it, or choose another "
+                        + "directory with --out")
             }
             let handle = FileHandle(fileDescriptor: descriptor, closeOnDealloc: false)
             let content = try handle.readToEnd() ?? Data()
             records = try StudyStore.records(in: content, path)
             let whole = content.lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
             guard whole == content.count || ftruncate(descriptor, off_t(whole)) == 0 else {
-                throw StudyStore.failure(path, "can't be shortened: \(StudyStore.cause)")
+                throw StudyStore.failure(
+                    path, "cannot remove the incomplete last line: \(StudyStore.cause)")
             }
         } catch {
             close(descriptor)
@@ -66,10 +67,10 @@ final class StudyStore: Sendable {
             let written = line.withUnsafeBytes { write(descriptor, $0.baseAddress, $0.count) }
             guard written == line.count, fsync(descriptor) == 0 else {
                 let isCut = (0..<line.count).contains(written)
-                let cause = isCut ? "there is no room for a whole line" : StudyStore.cause
+                let cause = isCut ? "no space for a complete line" : StudyStore.cause
                 // The next line would go on where half a one ends.
                 _ = ftruncate(descriptor, length)
-                throw StudyStore.failure(path, "can't be written: \(cause)")
+                throw StudyStore.failure(path, "cannot write to the file: \(cause)")
             }
         }
     }
@@ -93,7 +94,7 @@ final class StudyStore: Sendable {
             guard let record else {
                 throw StudyFileError(
                     file: path, line: number,
-                    message: "is no run of a study: take the line away, or name another folder "
+                    message: "is not a study run; delete the line, or choose another directory "
                         + "with --out")
             }
             records[record.key] = record
