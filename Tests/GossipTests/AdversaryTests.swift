@@ -12,7 +12,7 @@ import Testing
         var own: AliveStatement
         var rumours: Int
         var admissions: Int
-        var lives: [NodeID: BootID?]
+        var boots: [NodeID: BootID?]
         var suspects: Set<NodeID>
         var delivered: Int
         var isStopped: Bool
@@ -24,8 +24,11 @@ import Testing
             own = membership.own
             rumours = membership.rumourCount
             admissions = membership.ring?.admissions.count ?? 0
-            lives = membership.lives.mapValues(\.boot)
-            suspects = membership.suspects
+            boots = Dictionary(
+                uniqueKeysWithValues: membership.sessions.peers.map {
+                    ($0, membership.sessions[$0]?.boot)
+                })
+            suspects = membership.table.suspects
             delivered = network.machines[number].notes.delivered.count
             isStopped = membership.isStopped
         }
@@ -202,7 +205,7 @@ import Testing
                     0,
                     .received(packet.bytes, from: VirtualNetwork.address(1), via: packet.channel))
                 let veiled = try #require(Envelope.payload(of: packet.bytes))
-                let payload = veiled.dropLast(DatagramVeil.overheadSizeBytes)
+                let payload = veiled.dropLast(DatagramCipher.overheadSizeBytes)
                 network.speak(as: 1, boot: boot, to: 0, bytes: Array(payload))
             }
         }
@@ -238,17 +241,17 @@ import Testing
     @Test func `what one member's unknown lives say takes no more room than it may`() throws {
         let (network, _) = try cluster(seed: 46)
         let payload = GossipMessage.application([UInt8](repeating: 1, count: 1_000)[...]).encoded
-        for life in 0..<(3 * PeerLife.pendingMax) {
-            for counter in 1...UInt64(2 * PeerLife.heldMax) {
+        for life in 0..<(3 * PeerSession.pendingMax) {
+            for counter in 1...UInt64(2 * PeerSession.heldMax) {
                 let bytes = try packet(
                     payload, in: network, boot: BootID(UInt64(life)), counter: counter,
                     via: .datagram)
                 network.tell(0, .received(bytes, from: VirtualNetwork.address(1), via: .datagram))
             }
         }
-        let life = try #require(network.machines[0].membership?.lives[network.id(1)])
-        #expect(life.pending.count == PeerLife.pendingMax)
-        #expect(life.pending.allSatisfy { $0.held.count == PeerLife.heldMax })
+        let life = try #require(network.machines[0].membership?.sessions[network.id(1)])
+        #expect(life.pending.count == PeerSession.pendingMax)
+        #expect(life.pending.allSatisfy { $0.held.count == PeerSession.heldMax })
         #expect(network.machines[0].notes.delivered.isEmpty)
     }
 }

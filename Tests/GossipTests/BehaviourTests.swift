@@ -28,7 +28,7 @@ import Testing
         try network.join(11, by: token)
         network.run(for: .seconds(5)) { network.machines[11].notes.joinedAt != nil }
         #expect(network.machines[11].membership?.memberCount == 12)
-        #expect(network.machines[11].membership?.rumours.isEmpty == true)
+        #expect(network.machines[11].membership?.disseminator.isEmpty == true)
     }
 
     @Test func `any member lets others in, and any seed that lives will do`() throws {
@@ -122,8 +122,9 @@ import Testing
         let all = try #require(membership.ring?.chain(of: membership.id))
         #expect(all.count == 60)
         guard
-            case .introduction(_, let shown) = membership.introduction(
-                about: membership.id, withAdmissions: true)
+            case .introduction(_, let shown) = Introducer.message(
+                about: membership.id, withAdmissions: true, table: membership.table,
+                identity: membership.identity)
         else { throw CodecError.malformed }
         let admissions = shown.compactMap { rumour in
             if case .admission(let admission) = rumour { admission } else { nil }
@@ -299,7 +300,8 @@ import Testing
     @Test func `an older word does not call back who has left`() throws {
         let network = VirtualNetwork(seed: 10, count: 3)
         try network.form()
-        let view = try #require(network.machines[1].membership?.viewPages(beginningWith: []))
+        let sender = try #require(network.machines[1].membership)
+        let view = ViewPages.all(table: sender.table, identity: sender.identity)
         let boot = try #require(network.machines[1].membership?.boot)
         network.kill(1)
         network.tell(2, .leave)
@@ -436,8 +438,8 @@ import Testing
             admission.signature = network.machines[0].key.sign(admission.statement)
             admitted.append(admission)
         }
-        _ = membership.ring?.add(contentsOf: admitted)
-        let pages = membership.viewPages(beginningWith: [])
+        _ = membership.identity.add(admitted)
+        let pages = ViewPages.all(table: membership.table, identity: membership.identity)
         #expect(pages.count > 1)
         var copy = KeyRing(genesis: ring.genesis, scheme: network.scheme)
         for page in pages {

@@ -55,7 +55,7 @@ import Testing
             let known = network.machines[number].membership?.member(network.id(2))
             return known?.state == .alive && known?.bootID == boot
                 && known?.address == VirtualNetwork.address(2)
-                && network.machines[number].membership?.lives[network.id(2)]?.boot == boot
+                && network.machines[number].membership?.sessions[network.id(2)]?.boot == boot
         }
     }
 
@@ -107,7 +107,7 @@ import Testing
             network.run(for: .milliseconds(50))
         }
         if weather.loss == 0 {
-            #expect(network.machines[5].membership?.refusers.isEmpty == false)
+            #expect(network.machines[5].membership?.duplicates.refusers.isEmpty == false)
             #expect(members.allSatisfy { network.machines[$0].notes.delivered.isEmpty })
             #expect(lapses(network, for: .seconds(2)) == 0)
         }
@@ -159,7 +159,7 @@ import Testing
         }
         try startCopy(in: network)
         network.run(for: .seconds(5))
-        #expect(network.machines[5].membership?.refusers.isEmpty == false)
+        #expect(network.machines[5].membership?.duplicates.refusers.isEmpty == false)
         #expect(keepsOriginal(network))
         network.isOpen = { _, _, _ in true }
         network.run(for: .seconds(10))
@@ -250,7 +250,7 @@ import Testing
                 let known = network.machines[member].membership?.member(network.id(2))
                 return known?.bootID == boot && known?.address == address
                     && known?.state == .alive
-                    && network.machines[member].membership?.lives[network.id(2)]?.boot == boot
+                    && network.machines[member].membership?.sessions[network.id(2)]?.boot == boot
             }
         }
         #expect(time <= .milliseconds(500))
@@ -289,10 +289,10 @@ import Testing
             network.recorded = []
             try startCopy(in: network)
             network.run(for: .seconds(1)) {
-                network.machines[0].membership?.inquiries[network.id(2)] != nil
+                network.machines[0].membership?.arbiter.inquiries[network.id(2)] != nil
             }
             let inquiry = try #require(
-                network.machines[0].membership?.inquiries[network.id(2)])
+                network.machines[0].membership?.arbiter.inquiries[network.id(2)])
             #expect(
                 inquiry.endsAt - inquiry.begun == GossipConfiguration(profile: .lan).lifeTimeout)
             let question = try #require(
@@ -306,7 +306,7 @@ import Testing
             network.tell(0, .deadlineReached)
             network.tell(
                 0, .received(answer.bytes, from: VirtualNetwork.address(2), via: .datagram))
-            let believed = network.machines[0].membership?.lives[network.id(2)]?.boot
+            let believed = network.machines[0].membership?.sessions[network.id(2)]?.boot
             let original = network.machines[2].membership?.boot
             #expect((believed == original) == isKept)
         }
@@ -381,7 +381,7 @@ import Testing
                     from: VirtualNetwork.address(2), via: .datagram))
         }
         network.run(for: .seconds(20))
-        #expect(network.machines[2].membership?.twin?.isElder == true)
+        #expect(network.machines[2].membership?.duplicates.duplicate?.isOlder == true)
         #expect(network.machines[2].notes.elder == nil)
         #expect(keepsOriginal(network))
     }

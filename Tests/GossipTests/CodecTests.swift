@@ -230,7 +230,7 @@ enum Samples {
         metadata.labels = (0...NodeMetadata.labelsMax).map { "\($0)" }
         network.tell(1, .updateMetadata(metadata))
         #expect(network.machines[1].notes.dropped["oversize own metadata"] == 1)
-        #expect(network.machines[1].membership?.metadata == VirtualNetwork.metadata(1))
+        #expect(network.machines[1].membership?.local.metadata == VirtualNetwork.metadata(1))
         #expect(throws: CodecError.outOfBounds) {
             _ = try Membership(
                 key: Samples.key, bootID: BootID(1), scheme: CheapSignatures(),

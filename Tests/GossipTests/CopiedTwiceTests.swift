@@ -29,7 +29,7 @@ import Testing
         network.machines[5].notes = VirtualNetwork.Notes()
         try network.start(5, key: network.machines[member].key)
         func isBelieved() -> Bool {
-            let life = network.machines[other].membership?.lives[network.id(member)]
+            let life = network.machines[other].membership?.sessions[network.id(member)]
             return knows(other, member, at: 5, in: network)
                 && life?.boot == network.machines[5].membership?.boot
         }
@@ -97,15 +97,15 @@ import Testing
         network.kill(1)
         try network.start(1)
         network.run(for: .seconds(5))
-        #expect(network.machines[0].membership?.lives[network.id(1)]?.isRetired(former) == true)
+        #expect(network.machines[0].membership?.sessions[network.id(1)]?.isRetired(former) == true)
         let boot = try #require(network.machines[0].membership?.boot)
         network.recorded = []
-        for number in 0...UInt64(PeerLife.formerPerSecondMax) {
+        for number in 0...UInt64(PeerSession.formerPerSecondMax) {
             network.speak(
                 as: 1, boot: former, to: 0, .challenge(number: number, boot: boot))
         }
         let answers = network.recorded?.filter { $0.from == 0 && $0.to == 1 } ?? []
-        #expect(answers.count == PeerLife.formerPerSecondMax)
+        #expect(answers.count == PeerSession.formerPerSecondMax)
         let question = GossipMessage.challenge(number: 0, boot: boot).encoded
         #expect(
             answers.allSatisfy {

@@ -18,44 +18,45 @@ import Testing
         _ payload: [UInt8], by own: NodeKey, for other: NodeKey, boot: UInt64 = 7,
         counter: UInt64 = 1
     ) throws -> [UInt8] {
-        var veil = DatagramVeil(scheme: Ed25519())
-        let veiled = veil.cover(
+        var veil = DatagramCipher(scheme: Ed25519())
+        let veiled = veil.encrypt(
             payload, by: own, for: other.publicKey, boot: BootID(boot), counter: counter)
         return try #require(veiled)
     }
 
     @Test func `the receiver reads what was said, and nobody else does`() throws {
-        var veil = DatagramVeil(scheme: Ed25519())
+        var veil = DatagramCipher(scheme: Ed25519())
         let veiled = try cover(secret, by: alice, for: bob)
-        #expect(veiled.count == secret.count + DatagramVeil.overheadSizeBytes)
+        #expect(veiled.count == secret.count + DatagramCipher.overheadSizeBytes)
         let packet = envelope(veiled, by: alice, counter: 1)
-        #expect(veil.lift(packet, of: alice.publicKey, for: bob) == secret)
-        #expect(veil.lift(packet, of: alice.publicKey, for: eve) == nil)
-        #expect(veil.lift(packet, of: bob.publicKey, for: eve) == nil)
+        #expect(veil.decrypt(packet, of: alice.publicKey, for: bob) == secret)
+        #expect(veil.decrypt(packet, of: alice.publicKey, for: eve) == nil)
+        #expect(veil.decrypt(packet, of: bob.publicKey, for: eve) == nil)
         // One veil serves a node whose key is renewed, too.
-        #expect(veil.lift(packet, of: alice.publicKey, for: bob) == secret)
+        #expect(veil.decrypt(packet, of: alice.publicKey, for: bob) == secret)
         #expect(veil.keyCount == 1)
     }
 
     @Test func `an empty payload has a veil, and less than a veil is none`() throws {
-        var veil = DatagramVeil(scheme: Ed25519())
+        var veil = DatagramCipher(scheme: Ed25519())
         let veiled = try cover([], by: alice, for: bob)
         #expect(
-            veil.lift(envelope(veiled, by: alice, counter: 1), of: alice.publicKey, for: bob) == [])
+            veil.decrypt(envelope(veiled, by: alice, counter: 1), of: alice.publicKey, for: bob)
+                == [])
         for count in 0..<veiled.count {
             let cut = envelope(Array(veiled.prefix(count)), by: alice, counter: 1)
-            #expect(veil.lift(cut, of: alice.publicKey, for: bob) == nil)
+            #expect(veil.decrypt(cut, of: alice.publicKey, for: bob) == nil)
         }
     }
 
     @Test func `every flipped bit of a veil is seen`() throws {
-        var veil = DatagramVeil(scheme: Ed25519())
+        var veil = DatagramCipher(scheme: Ed25519())
         let veiled = try cover(secret, by: alice, for: bob)
         for bit in 0..<(8 * veiled.count) {
             var flipped = veiled
             flipped[bit / 8] ^= 1 << UInt8(bit % 8)
             let packet = envelope(flipped, by: alice, counter: 1)
-            #expect(veil.lift(packet, of: alice.publicKey, for: bob) == nil)
+            #expect(veil.decrypt(packet, of: alice.publicKey, for: bob) == nil)
         }
     }
 
@@ -73,37 +74,37 @@ import Testing
     }
 
     @Test func `a veil is read under its own counter, boot ID and sender alone`() throws {
-        var veil = DatagramVeil(scheme: Ed25519())
+        var veil = DatagramCipher(scheme: Ed25519())
         let veiled = try cover(secret, by: alice, for: bob)
         let other = envelope(veiled, by: alice, counter: 2)
-        #expect(veil.lift(other, of: alice.publicKey, for: bob) == nil)
+        #expect(veil.decrypt(other, of: alice.publicKey, for: bob) == nil)
         // Sent back to where it came from.
         let reflected = envelope(veiled, by: bob, counter: 1)
-        #expect(veil.lift(reflected, of: bob.publicKey, for: alice) == nil)
+        #expect(veil.decrypt(reflected, of: bob.publicKey, for: alice) == nil)
     }
 
     @Test func `a key with which everybody would have the same secret is refused`() {
-        var veil = DatagramVeil(scheme: Ed25519())
+        var veil = DatagramCipher(scheme: Ed25519())
         // The neutral element of the curve, and no point at all.
         let neutral = PublicKey(bytes: [1] + Array(repeating: 0, count: 31))
         let none = PublicKey(bytes: Array(repeating: 2, count: 32))
         for key in [neutral, none] {
-            #expect(veil.cover(secret, by: alice, for: key, boot: BootID(1), counter: 1) == nil)
+            #expect(veil.encrypt(secret, by: alice, for: key, boot: BootID(1), counter: 1) == nil)
         }
     }
 
     @Test func `so many keys are kept, and no more`() {
-        var veil = DatagramVeil(scheme: CheapSignatures())
+        var veil = DatagramCipher(scheme: CheapSignatures())
         let own = NodeKey(seed: [UInt8](repeating: 1, count: 32), scheme: CheapSignatures())
         func meet(_ number: Int) {
             var bytes = [UInt8](repeating: 0, count: PublicKey.sizeBytes)
             bytes[0] = UInt8(number >> 8)
             bytes[1] = UInt8(number & 0xFF)
-            _ = veil.cover([], by: own, for: PublicKey(bytes: bytes), boot: BootID(1), counter: 1)
+            _ = veil.encrypt([], by: own, for: PublicKey(bytes: bytes), boot: BootID(1), counter: 1)
         }
-        for number in 0..<DatagramVeil.keysMax { meet(number) }
-        #expect(veil.keyCount == DatagramVeil.keysMax)
-        meet(DatagramVeil.keysMax)
+        for number in 0..<DatagramCipher.keysMax { meet(number) }
+        #expect(veil.keyCount == DatagramCipher.keysMax)
+        meet(DatagramCipher.keysMax)
         #expect(veil.keyCount == 1)
     }
 

@@ -63,8 +63,8 @@ import Testing
     @Test func `streams that end start no probes while there is trouble`() throws {
         let network = try network(of: 6, seed: 1)
         let suspect = network.id(4)
-        network.machines[0].membership?.probeFailed(suspect) { _ in }
-        network.machines[1].membership?.health.wasSuspected()
+        network.machines[0].membership?.failProbe(of: suspect)
+        network.machines[1].membership?.detector.wasSuspected()
         network.recorded = []
         for number in [0, 1] { network.tell(number, .streamEnded(network.id(5))) }
         #expect(network.recorded?.isEmpty == true)
@@ -75,8 +75,8 @@ import Testing
         let network = try network(of: 6, seed: 1)
         var membership = try #require(network.machines[0].membership)
         let (accused, other) = (network.id(4), network.id(3))
-        for node in [accused, other] { membership.probeFailed(node) { _ in } }
-        let end = membership.now + .seconds(10)
+        for node in [accused, other] { membership.failProbe(of: node) }
+        let end = membership.context.now + .seconds(10)
         while let due = membership.nextDeadline, due <= end {
             membership.handle(.deadlineReached, at: due) { _ in }
         }
@@ -84,7 +84,7 @@ import Testing
         #expect(membership.member(accused)?.state == .suspect)
         let incarnation = try #require(membership.member(accused)?.incarnation)
         let news = [1, 2].map { network.accusation(of: 4, incarnation: incarnation, by: $0) }
-        membership.hear(news, from: network.id(1)) { _ in }
+        membership.merge(news, from: network.id(1)) { _ in }
         membership.handle(.deadlineReached, at: end) { _ in }
         #expect(membership.member(accused)?.state == .dead)
         #expect(membership.table[other]?.suspicion?.standstill == .zero)

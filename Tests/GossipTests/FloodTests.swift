@@ -147,11 +147,11 @@ import Testing
     @Test func `one member is shown the view so often in a second, and not once more`() throws {
         let (network, boot) = try clusterWithThief(seed: 6, count: 3)
         network.recorded = []
-        for _ in 0..<(5 * PeerLife.viewsPerSecondMax) {
+        for _ in 0..<(5 * PeerSession.viewsPerSecondMax) {
             network.speak(as: 2, boot: boot, to: 0, .exchange([], wantsReply: true), via: .stream)
         }
         let shown = network.recorded?.count { $0.from == 0 && $0.to == 2 && $0.channel == .stream }
-        #expect(shown == PeerLife.viewsPerSecondMax)
+        #expect(shown == PeerSession.viewsPerSecondMax)
         // The others do not suffer for it.
         network.tell(0, .updateMetadata(VirtualNetwork.metadata(0, labels: ["new=1"])))
         network.run(for: .seconds(5))
@@ -162,10 +162,10 @@ import Testing
     @Test func `one member's questions are answered so often in a second`() throws {
         let (network, boot) = try clusterWithThief(seed: 7, count: 3)
         network.recorded = []
-        for _ in 0..<(3 * PeerLife.questionsPerSecondMax) {
+        for _ in 0..<(3 * PeerSession.questionsPerSecondMax) {
             network.speak(as: 2, boot: boot, to: 0, .wantAdmission(network.id(1)))
         }
         let answers = network.recorded?.count { $0.from == 0 && $0.to == 2 }
-        #expect(answers == PeerLife.questionsPerSecondMax)
+        #expect(answers == PeerSession.questionsPerSecondMax)
     }
 }

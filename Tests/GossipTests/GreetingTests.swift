@@ -14,12 +14,12 @@ import Testing
             let network = network
             try network.form(settling: .seconds(10))
             let receiver = 20
-            let lives = try #require(network.machines[receiver].membership).lives
-            from = try #require((1..<receiver).first { lives[network.id($0)] == nil })
+            let sessions = try #require(network.machines[receiver].membership).sessions
+            from = try #require((1..<receiver).first { sessions[network.id($0)] == nil })
             to = receiver
         }
 
-        var believed: BootID? { network.machines[to].membership?.lives[network.id(from)]?.boot }
+        var believed: BootID? { network.machines[to].membership?.sessions[network.id(from)]?.boot }
 
         func probe(differingIn difference: Difference? = nil) throws -> [UInt8] {
             var sender = try #require(network.machines[from].membership)
@@ -33,7 +33,9 @@ import Testing
                     ping.encoded, by: network.machines[from].key, boot: BootID(1), counter: 1,
                     to: to, via: .datagram)
             }
-            let bytes = sender.seal(ping.encoded, to: network.id(to), via: .datagram)
+            let bytes = sender.sealer.seal(
+                ping.encoded, to: network.id(to), via: .datagram, identity: sender.identity,
+                context: sender.context)
             return try #require(bytes)
         }
 
@@ -46,7 +48,7 @@ import Testing
         }
 
         var isChallenged: Bool {
-            network.machines[to].membership?.lives[network.id(from)]?.pending.isEmpty == false
+            network.machines[to].membership?.sessions[network.id(from)]?.pending.isEmpty == false
         }
     }
 

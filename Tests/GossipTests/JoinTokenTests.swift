@@ -132,7 +132,7 @@ import Testing
     @Test func `so many tokens are kept, and not one more, until some expire`() throws {
         let network = try network(of: 3)
         var membership = try #require(network.machines[1].membership)
-        for _ in 0..<TokenBook.tokensMax {
+        for _ in 0..<TokenStore.tokensMax {
             _ = try membership.issueToken(lifetime: .seconds(60), at: network.now)
         }
         #expect(throws: TokenFailure.tooMany) {
@@ -140,7 +140,7 @@ import Testing
         }
         let later = network.now + .seconds(60)
         let issued = try membership.issueToken(lifetime: .seconds(60), at: later)
-        #expect(issued.rows.count == TokenBook.tokensMax + 1)
+        #expect(issued.rows.count == TokenStore.tokensMax + 1)
         #expect(membership.tokenStatuses(at: later).count == 1)
     }
 
@@ -191,14 +191,19 @@ import Testing
         let network = try network(of: 4)
         try network.join(3, by: network.token(from: 2), seeds: [1])
         var membership = try #require(network.machines[3].membership)
-        let request = try #require(membership.joining)
-        membership.own.metadata = [UInt8](repeating: 0, count: NodeMetadata.sizeBytesMax + 4)
+        var joiner = try #require(membership.joiner)
+        #expect(joiner.attemptCount == 1)
+        var alive = membership.own
+        alive.metadata = [UInt8](repeating: 0, count: NodeMetadata.sizeBytesMax + 4)
+        membership.context.advance(to: joiner.nextDeadline)
+        let step = joiner.step(
+            alive: alive, identity: membership.identity, context: membership.context)
+        guard case .ask(let request) = step else { throw CodecError.malformed }
         var sizes: [Int] = []
-        membership.joining?.due = network.now
-        membership.continueJoin { effect in
+        membership.send(request) { effect in
             if case .send(let bytes, _, _, _) = effect { sizes.append(bytes.count) }
         }
-        #expect(request.asked == 1 && sizes.count == 1)
+        #expect(sizes.count == 1)
         #expect(sizes.allSatisfy { $0 <= GossipMessage.joinRequestSizeBytesMax })
     }
 

@@ -185,7 +185,7 @@ import Testing
         // The next life is questioned, and its answer is held up.
         try network.start(2)
         network.run(for: .seconds(5)) {
-            network.machines[0].membership?.lives[network.id(2)]?.pending.isEmpty == false
+            network.machines[0].membership?.sessions[network.id(2)]?.pending.isEmpty == false
         }
         network.isOpen = { from, to, _ in from != 2 || to != 0 }
         network.recorded = []
@@ -196,15 +196,15 @@ import Testing
         try network.start(2)
         network.run(for: .milliseconds(1_500))
         let living = try #require(network.machines[2].membership?.boot)
-        #expect(network.machines[0].membership?.lives[network.id(2)]?.boot == living)
+        #expect(network.machines[0].membership?.sessions[network.id(2)]?.boot == living)
         for packet in late {
             network.push(.packet(packet.bytes, from: 2, packet.channel), to: 0, at: network.now)
         }
         network.run(for: .milliseconds(10))
-        #expect(network.machines[0].membership?.lives[network.id(2)]?.boot == living)
+        #expect(network.machines[0].membership?.sessions[network.id(2)]?.boot == living)
         network.run(for: .seconds(60)) { network.allSee(0..<3) }
         network.run(for: .seconds(20))
-        #expect(network.machines[0].membership?.lives[network.id(2)]?.boot == living)
+        #expect(network.machines[0].membership?.sessions[network.id(2)]?.boot == living)
         #expect(network.allSee(0..<3))
     }
 

@@ -166,7 +166,7 @@ import Testing
         try startCopy(in: network)
         network.run(for: .seconds(3))
         let isKept = [0, 1, 3].allSatisfy {
-            network.machines[$0].membership?.lives[network.id(2)]?.boot == original
+            network.machines[$0].membership?.sessions[network.id(2)]?.boot == original
         }
         return isKept ? nil : "the copy has shut out the original"
     }
@@ -191,7 +191,7 @@ import Testing
         network.run(for: .seconds(1))
         try network.start(4)
         network.run(for: .seconds(1)) {
-            network.machines[0].membership?.inquiries[network.id(2)] != nil
+            network.machines[0].membership?.arbiter.inquiries[network.id(2)] != nil
         }
         let boot = network.machines[4].membership?.boot
         for answer in answers {
@@ -199,7 +199,7 @@ import Testing
                 0, .received(answer.bytes, from: VirtualNetwork.address(2), via: .stream))
         }
         network.run(for: .milliseconds(300))
-        let believed = network.machines[0].membership?.lives[network.id(2)]?.boot
+        let believed = network.machines[0].membership?.sessions[network.id(2)]?.boot
         return believed == boot ? nil : "a node that has moved is refused"
     }
 

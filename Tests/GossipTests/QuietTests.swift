@@ -14,7 +14,7 @@ import Testing
         let packets = network.machines.reduce(0) { $0 + $1.packetsSent } - before
         #expect(Double(packets) / (20 * 100) <= 2.4)
         for machine in network.machines {
-            #expect(machine.membership?.rumours.isEmpty == true)
+            #expect(machine.membership?.disseminator.isEmpty == true)
             #expect(machine.membership?.fingerprint == network.machines[0].membership?.fingerprint)
         }
     }

@@ -343,9 +343,10 @@ import Testing
                     mark: FencingToken(generation: 1, index: 1_000 + UInt64(serial)),
                     change: .succession(succession)), signer: network.id(0))
             certificate.signature = [UInt8](repeating: 3, count: Signature.sizeBytes)
-            _ = membership.ring?.amend(certificate)
+            _ = membership.identity.apply(certificate) { _ in }
         }
-        let message = try #require(membership.introduction(about: node))
+        let message = try #require(
+            Introducer.message(about: node, table: membership.table, identity: membership.identity))
         #expect(
             message.encoded.count + Envelope.overheadSizeBytes
                 <= GossipMessage.introductionSizeBytesMax)

@@ -59,16 +59,16 @@ import Testing
         }
     }
 
-    @Test(arguments: [Membership.remindersMax, Membership.remindersMax + 1])
+    @Test(arguments: [SuspicionRules.remindersMax, SuspicionRules.remindersMax + 1])
     func `a probe carries so many reminders, which fit its datagram`(dead: Int) throws {
         let network = try network(of: 20, dead: dead)
         var membership = try #require(network.machines[0].membership)
         let reminders = membership.drawReminders()
-        #expect(reminders.count == Membership.remindersMax)
+        #expect(reminders.count == SuspicionRules.remindersMax)
         let longest = network.accusation(of: 19, incarnation: .max, by: 0).encoded.count
         #expect(
             reminders.count * longest + GossipMessage.riderSizeBytesMax
-                < Membership.newsSizeBytesMax)
+                < Disseminator.newsSizeBytesMax)
     }
 
     @Test func `reminders end after two rounds`() throws {

@@ -44,9 +44,9 @@ import Testing
         #expect(network.state(of: 2, at: 1) == .suspect)
         var membership = try #require(network.machines[1].membership)
         // Time passes for the timer alone; the own probe has not even begun.
-        for node in membership.suspects { membership.probes.abandon(); _ = node }
-        membership.now = membership.now + .seconds(3_600)
-        membership.checkSuspicions { _ in Issue.record("nothing may come of it") }
+        SuspicionRules.expire(in: &membership.table, at: network.now + .seconds(3_600)) { _ in
+            Issue.record("nothing may come of it")
+        }
         #expect(membership.member(network.id(2))?.state == .suspect)
     }
 
@@ -101,7 +101,9 @@ import Testing
         // The thief answers each request for help at once, in the target's place.
         for _ in 0..<400 {
             network.run(for: .milliseconds(100))
-            for probe in network.machines[0].membership?.probes.due(at: .distantFuture) ?? [] {
+            for probe in network.machines[0].membership?.detector.probes.due(at: .distantFuture)
+                ?? []
+            {
                 network.speak(as: 2, boot: boot, to: 0, .ack(number: probe.number, view: 0, []))
                 network.speak(
                     as: 2, boot: boot, to: 0,
@@ -167,7 +169,7 @@ import Testing
         try network.start(1)
         network.run(for: .seconds(5))
         let boot = network.machines[1].membership?.boot
-        #expect(network.machines[0].membership?.lives[network.id(1)]?.boot == boot)
+        #expect(network.machines[0].membership?.sessions[network.id(1)]?.boot == boot)
         let delivered = network.machines[0].notes.delivered.count
         for packet in recording {
             network.tell(
@@ -175,7 +177,7 @@ import Testing
             network.run(for: .milliseconds(5))
         }
         network.run(for: .seconds(5))
-        #expect(network.machines[0].membership?.lives[network.id(1)]?.boot == boot)
+        #expect(network.machines[0].membership?.sessions[network.id(1)]?.boot == boot)
         #expect(network.machines[0].notes.delivered.count == delivered)
         #expect(network.allSee(0..<3))
     }
@@ -202,7 +204,7 @@ import Testing
         }
         network.run(for: .seconds(3))
         let boot = network.machines[1].membership?.boot
-        #expect(network.machines[0].membership?.lives[network.id(1)]?.boot == boot)
+        #expect(network.machines[0].membership?.sessions[network.id(1)]?.boot == boot)
         #expect(network.allSee(0..<3))
     }
 

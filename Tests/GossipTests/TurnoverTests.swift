@@ -109,7 +109,8 @@ import Testing
         try network.start(3)
         let word = try #require(network.machines[3].membership?.own)
         var goodbye = LeaveStatement(subject: word.subject, incarnation: word.incarnation)
-        goodbye.signature = thief.key.sign(goodbye.statement(in: try #require(thief.clusterID)))
+        goodbye.signature = thief.identity.key.sign(
+            goodbye.statement(in: try #require(thief.clusterID)))
         network.speak(as: 4, boot: thief.boot, to: 0, .rumours([.alive(word), .leave(goodbye)]))
         #expect(network.machines[0].membership?.table[word.subject]?.alive == word)
         #expect(network.state(of: 3, at: 0) == .alive)

@@ -35,14 +35,14 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
 }
 
 @Suite struct PeerLifeTests {
-    private func packet(_ size: Int) -> PeerLife.Held {
-        PeerLife.Held(
+    private func packet(_ size: Int) -> Packet {
+        Packet(
             bytes: [UInt8](repeating: 0, count: size), source: VirtualNetwork.address(1),
             channel: .datagram)
     }
 
     @Test func `each channel has its own window`() {
-        var life = PeerLife()
+        var life = PeerSession()
         _ = life.settle(BootID(1), above: 0)
         life.take(5_000, via: .datagram)
         let isStreamFresh = life.admits(BootID(1), 1, via: .stream, at: .zero)
@@ -52,14 +52,14 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     }
 
     @Test func `a former boot ID stays former, and few of its packets are looked at`() {
-        var life = PeerLife()
+        var life = PeerSession()
         _ = life.settle(BootID(1), above: 0)
         _ = life.settle(BootID(2), above: 0)
         #expect(life.isRetired(BootID(1)) && !life.isRetired(BootID(2)))
         let looks = (1...100 as ClosedRange<UInt64>).filter {
             life.admits(BootID(1), $0, via: .datagram, at: .zero)
         }
-        #expect(looks.count == PeerLife.formerPerSecondMax)
+        #expect(looks.count == PeerSession.formerPerSecondMax)
         // Found with `simulate run --nodes 3 --faults clone,…`: the frames of a former life that goes on
         // used up what its datagrams may, and it was never heard again.
         var other = life
@@ -73,32 +73,32 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     }
 
     @Test func `former boot IDs are remembered up to the bound`() {
-        var life = PeerLife()
-        for boot in 0...PeerLife.retiredMax { _ = life.settle(BootID(UInt64(boot)), above: 0) }
-        #expect(life.retired.count == PeerLife.retiredMax)
+        var life = PeerSession()
+        for boot in 0...PeerSession.retiredMax { _ = life.settle(BootID(UInt64(boot)), above: 0) }
+        #expect(life.retired.count == PeerSession.retiredMax)
         #expect(life.isRetired(BootID(0)))
         _ = life.settle(BootID(99), above: 0)
-        #expect(life.retired.count == PeerLife.retiredMax)
+        #expect(life.retired.count == PeerSession.retiredMax)
         #expect(!life.isRetired(BootID(0)) && life.isRetired(BootID(1)))
     }
 
     @Test func `unproven boot IDs are asked at intervals, up to the bound`() {
-        var life = PeerLife()
+        var life = PeerSession()
         let first = life.asks(BootID(1), via: .datagram, at: .zero)
         let early = life.asks(BootID(1), via: .datagram, at: .zero + .milliseconds(99))
-        let again = life.asks(BootID(1), via: .datagram, at: .zero + PeerLife.challengeInterval)
+        let again = life.asks(BootID(1), via: .datagram, at: .zero + PeerSession.challengeInterval)
         #expect(first && !early && again)
         for boot in 2...9 as ClosedRange<UInt64> {
             _ = life.asks(BootID(boot), via: .datagram, at: .zero + .seconds(Int64(boot)))
         }
-        #expect(life.pending.count == PeerLife.pendingMax)
+        #expect(life.pending.count == PeerSession.pendingMax)
         #expect(life.pending.map(\.boot.value) == [6, 7, 8, 9])
     }
 
     @Test func `packets wait for proof up to the bounds, and come back when it is given`() {
-        var life = PeerLife()
+        var life = PeerSession()
         _ = life.asks(BootID(1), via: .datagram, at: .zero)
-        for _ in 0..<PeerLife.heldMax {
+        for _ in 0..<PeerSession.heldMax {
             let isHeld = life.hold(packet(10), of: BootID(1))
             #expect(isHeld)
         }
@@ -107,10 +107,10 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         let ofAnother = life.hold(packet(10), of: BootID(2))
         #expect(!ofAnother)
         let held = life.settle(BootID(1), above: 0)
-        #expect(held.count == PeerLife.heldMax)
+        #expect(held.count == PeerSession.heldMax)
 
         _ = life.asks(BootID(3), via: .datagram, at: .zero)
-        let isLargest = life.hold(packet(PeerLife.heldSizeBytesMax), of: BootID(3))
+        let isLargest = life.hold(packet(PeerSession.heldSizeBytesMax), of: BootID(3))
         let isOneByteMore = life.hold(packet(1), of: BootID(3))
         #expect(isLargest && !isOneByteMore)
     }
@@ -194,7 +194,8 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         let network = VirtualNetwork(seed: 1, count: 1)
         try network.found()
         let membership = try #require(network.machines[0].membership)
-        let suspicion = membership.suspicion(by: node(1), amongst: size.count)
+        let suspicion = SuspicionRules.suspicion(
+            by: node(1), among: size.count, context: membership.context)
         let shortest = suspicion.shortest.nanoseconds / 1_000_000
         #expect(abs(shortest - size.shortestMillis) <= 1)
         #expect(suspicion.longest == suspicion.shortest * 6.0)

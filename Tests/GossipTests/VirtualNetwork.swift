@@ -394,9 +394,9 @@ final class VirtualNetwork {
     ) -> [UInt8] {
         guard let membership = machines[receiver].membership, let cluster = membership.clusterID
         else { return [] }
-        var veil = DatagramVeil(scheme: scheme)
-        let veiled = veil.cover(
-            payload, by: key, for: membership.key.publicKey, boot: boot, counter: counter)
+        var veil = DatagramCipher(scheme: scheme)
+        let veiled = veil.encrypt(
+            payload, by: key, for: membership.identity.key.publicKey, boot: boot, counter: counter)
         return Envelope.seal(
             channel == .datagram ? veiled ?? [] : payload, by: key, boot: boot, counter: counter,
             cluster: cluster, to: id(receiver), via: channel)

@@ -1,0 +1,201 @@
+import Model
+
+/// Detects another daemon with this node's key (a copied data directory, or a thief), and decides which
+/// one stops.
+///
+/// The younger process stops, once a member that knew the other first has refused it, and the other has
+/// answered directly that it is older. So neither a member nor a thief alone can stop a node. The older
+/// process stops, too, when every member refuses it. A node that reaches no member asks at the address
+/// that its own disk names.
+struct DuplicateDetector: Sendable {
+    /// What `Membership` does next; actions are performed in order.
+    enum Action {
+        /// Send `query` to this address.
+        case query(PeerAddress)
+        /// Send `answer` to this address.
+        case answer(nonce: UInt64, PeerAddress)
+        /// No earlier process has answered at the former address: start normal work.
+        case start
+        /// Stop for good, in favour of this process.
+        case stop(Duplicate)
+    }
+
+    /// Another process with this node's key, as it answered last.
+    struct Duplicate: Hashable, Sendable {
+        var boot: BootID
+        var address: PeerAddress
+        var age: Duration
+        var isOlder: Bool
+    }
+
+    /// The wait after a start at a new address: the earlier process may still run at the former one.
+    private struct StartupCheck: Sendable {
+        let address: PeerAddress
+        let endsAt: Instant
+        var nextQuery: Instant
+    }
+
+    private let startedAt: Instant
+    private let ownAddress: PeerAddress
+    /// The address on this node's disk, if it differs from `ownAddress`.
+    private var formerAddress: PeerAddress?
+    private var startupCheck: StartupCheck?
+    /// The other process that has answered.
+    private(set) var duplicate: Duplicate?
+    /// The members that believe another process; bounded by the number of members.
+    private(set) var refusers: Set<NodeID> = []
+    /// Where the last of them said that process is.
+    private var reportedAddress: PeerAddress?
+    /// Limits queries and answers together.
+    private var messageLimit: RateLimit
+
+    /// Greater ages are reported as this one: a century.
+    private static let ageMillisecondsMax: UInt64 = 3_155_760_000_000
+
+    init(ownAddress: PeerAddress, at now: Instant) {
+        self.ownAddress = ownAddress
+        startedAt = now
+        messageLimit = RateLimit(perSecond: GossipConfiguration.twinWordsPerSecondMax, at: now)
+    }
+
+    // MARK: The check at startup
+
+    /// Whether the node waits for an earlier process to answer; it does nothing else meanwhile.
+    var isCheckingAtStartup: Bool { startupCheck != nil }
+
+    /// When the check next needs `continueStartupCheck`.
+    var nextDeadline: Instant? { startupCheck.map { min($0.nextQuery, $0.endsAt) } }
+
+    /// Starts the check if the disk names another address.
+    mutating func restore(_ rows: MembershipRows, context: NodeContext) {
+        for alive in rows.members where alive.subject == context.id && alive.address != ownAddress {
+            formerAddress = alive.address
+            startupCheck = StartupCheck(
+                address: alive.address, endsAt: context.now + context.configuration.lifeTimeout,
+                nextQuery: context.now)
+        }
+    }
+
+    /// Queries the former address again, or ends the wait.
+    mutating func continueStartupCheck(context: NodeContext) -> [Action] {
+        guard let check = startupCheck else { return [] }
+        guard check.endsAt > context.now else {
+            startupCheck = nil
+            return [.start]
+        }
+        guard check.nextQuery <= context.now else { return [] }
+        startupCheck?.nextQuery = context.now + context.configuration.lifeTimeout / Inquiry.asksMax
+        return [.query(check.address)]
+    }
+
+    // MARK: Events
+
+    /// Handles a packet with this node's key and another boot ID: a replay, or a duplicate.
+    mutating func receive(
+        _ packet: AuthenticPacket, sessions: inout PeerSessions, table: MemberTable, key: NodeKey,
+        context: NodeContext, emit: (GossipEffect) -> Void
+    ) -> [Action] {
+        if packet.channel == .datagram, case .lifeAnswer(let nonce, let age) = packet.message,
+            sessions.isRecentNonce(
+                nonce, for: context.id, context.boot, via: .datagram, key: key, context: context)
+        {
+            return answered(
+                packet, ageMilliseconds: age, table: table, context: context, emit: emit)
+        }
+        emit(.dropped(reason: "own key under another boot"))
+        guard packet.channel == .datagram else { return [] }
+        // It may be a replay, so its sender is queried. The query goes before the answer, because a
+        // process that stops on the answer sends nothing more.
+        var actions: [Action] = []
+        if sessions.isChallengeDue(for: packet, at: context.now) {
+            actions.append(.query(packet.source))
+        }
+        if case .lifeQuestion(let nonce, _) = packet.message {
+            actions.append(.answer(nonce: nonce, packet.source))
+        }
+        return actions
+    }
+
+    /// Handles a member's report that it believes another process, at `address`, and refuses `boot`.
+    mutating func refused(
+        _ boot: BootID, by member: NodeID, for address: PeerAddress, table: MemberTable,
+        context: NodeContext, emit: (GossipEffect) -> Void
+    ) -> [Action] {
+        guard boot == context.boot else {
+            emit(.dropped(reason: "refusal of another boot"))
+            return []
+        }
+        refusers.insert(member)
+        if context.mutation.isOn(.obeysRefusal) {
+            return [.stop(Duplicate(boot: BootID(0), address: address, age: .zero, isOlder: true))]
+        }
+        if let duplicate, mustYield(to: duplicate, table: table) { return [.stop(duplicate)] }
+        reportedAddress = address
+        return [.query(address)]
+    }
+
+    /// Forgets the refusal of a member that has answered a probe or was evicted.
+    mutating func forgetRefusal(by member: NodeID) { refusers.remove(member) }
+
+    /// Queries again, once per probe round, where a duplicate may be: it may have been unreachable.
+    func recheck(table: MemberTable) -> [Action] {
+        let address = refusers.isEmpty ? (table.isAlone ? formerAddress : nil) : reportedAddress
+        return address.map { [.query($0)] } ?? []
+    }
+
+    // MARK: Messages
+
+    /// Asks whether another process with this node's key runs at an address; `nil` over the rate limit.
+    mutating func query(
+        _ address: PeerAddress, sessions: PeerSessions, key: NodeKey, context: NodeContext
+    ) -> Outgoing? {
+        guard address != ownAddress, messageLimit.admits(at: context.now) else { return nil }
+        let nonce = sessions.nonce(
+            for: context.id, context.boot, via: .datagram, key: key, context: context)
+        let age = ageMilliseconds(at: context.now)
+        return .toAddress(
+            .lifeQuestion(number: nonce, ageMilliseconds: age), context.id, at: address,
+            via: .datagram)
+    }
+
+    /// Answers a query with this process's age; `nil` over the rate limit.
+    mutating func answer(
+        _ nonce: UInt64, at address: PeerAddress, context: NodeContext, emit: (GossipEffect) -> Void
+    ) -> Outgoing? {
+        guard messageLimit.admits(at: context.now) else {
+            emit(.dropped(reason: "busy"))
+            return nil
+        }
+        let age = ageMilliseconds(at: context.now)
+        return .toAddress(
+            .lifeAnswer(number: nonce, ageMilliseconds: age), context.id, at: address,
+            via: .datagram)
+    }
+
+    // MARK: Deciding
+
+    private mutating func answered(
+        _ packet: AuthenticPacket, ageMilliseconds age: UInt64, table: MemberTable,
+        context: NodeContext, emit: (GossipEffect) -> Void
+    ) -> [Action] {
+        let isNew = duplicate?.boot != packet.boot
+        let other = Duplicate(
+            boot: packet.boot, address: packet.source,
+            age: .milliseconds(Int64(min(age, DuplicateDetector.ageMillisecondsMax))),
+            isOlder: (age, context.boot) > (ageMilliseconds(at: context.now), packet.boot))
+        duplicate = other
+        if isCheckingAtStartup || mustYield(to: other, table: table) { return [.stop(other)] }
+        if isNew, !other.isOlder { emit(.cloneRefused(at: other.address)) }
+        return []
+    }
+
+    private func mustYield(to other: Duplicate, table: MemberTable) -> Bool {
+        // A node that is alone has only the address on its own disk to go by, as at startup.
+        guard !refusers.isEmpty else { return table.isAlone && other.address == formerAddress }
+        return other.isOlder || table.others(where: \.isProbed).allSatisfy(refusers.contains)
+    }
+
+    private func ageMilliseconds(at now: Instant) -> UInt64 {
+        UInt64(max((now - startedAt).nanoseconds, 0) / 1_000_000)
+    }
+}

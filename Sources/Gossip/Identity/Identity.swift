@@ -1,0 +1,244 @@
+import Model
+
+/// This node's key, the cluster's key ring, and the rules by which either changes.
+///
+/// Key-ring changes (evictions and key rotations) are committed by the lock, signed by its voters, and
+/// never undone. In a rotation the old key signs for the new one, the lock decides which request came
+/// first, and from then on the old key is invalid. The node keeps its ID, on which its sessions, claims,
+/// votes and tokens depend.
+struct Identity: Sendable {
+    /// What to do with a key-ring change that a peer has sent.
+    enum Verdict {
+        case apply
+        /// Already known, or not signed by a key that this node trusts for it.
+        case ignore
+        case forged
+    }
+
+    /// What a key-ring change did.
+    enum Change {
+        /// This node is out of the cluster.
+        case evictedSelf
+        /// The change is in force; these nodes, sorted, have lost their membership by it.
+        case applied(removed: [NodeID])
+    }
+
+    /// What a committed rotation of this node's key means for this process.
+    enum Rotation {
+        case unchanged
+        /// The planned key is in use.
+        case completed
+        /// Another holder of the old key has rotated it.
+        case superseded
+    }
+
+    let id: NodeID
+    let scheme: any SignatureScheme
+    /// The key with which this node signs.
+    private(set) var key: NodeKey
+    /// The key that replaces it once the lock has committed the rotation.
+    private var nextKey: NodeKey?
+    /// Until then nobody is admitted: a rotation was requested, or may have been before a restart.
+    private var admissionsPausedUntil: Instant = .zero
+    /// Whether a rotation was completed at startup and the driver has not been told.
+    private var isRotationUnreported = false
+    /// The members' keys; `nil` until this node belongs to a cluster.
+    private(set) var ring: KeyRing?
+    /// The lock's voters, as far as this node knows.
+    private var voters: Set<NodeID> = []
+    /// The change that has evicted this node, by name or by voiding its admission.
+    private(set) var shutOut: Amendment?
+    /// A digest of all key-ring changes that this node knows.
+    private(set) var fingerprint: UInt64 = 0
+
+    init(id: NodeID, key: NodeKey, nextKey: NodeKey?, scheme: any SignatureScheme) {
+        self.id = id
+        self.scheme = scheme
+        self.key = key.owned(by: id)
+        self.nextKey = nextKey?.owned(by: id)
+    }
+
+    // MARK: Becoming a member
+
+    /// Rebuilds the key ring from disk, and completes a rotation that was committed before the restart.
+    mutating func restore(_ rows: MembershipRows, genesis: Genesis, context: NodeContext) {
+        var ring = KeyRing(genesis: genesis, scheme: scheme)
+        ring.mutation = context.mutation
+        for certificate in rows.amendments { _ = ring.amend(certificate) }
+        shutOut =
+            ring.eviction(of: id)
+            ?? ring.amendments.map(\.amendment).first { $0.mark == rows.shutOut }
+        _ = ring.add(contentsOf: rows.admissions)
+        adopt(ring)
+        voters = Set(rows.voters)
+        guard let nextKey else { return }
+        if ring[id] == nextKey.publicKey {
+            key = nextKey
+            self.nextKey = nil
+            isRotationUnreported = true
+        } else {
+            // The lock may have committed the rotation already; if so, a peer reports it during this
+            // pause. A joiner retries for twice as long.
+            let configuration = context.configuration
+            admissionsPausedUntil =
+                context.now + configuration.joinTimeout * (configuration.joinAttemptsMax / 2)
+        }
+    }
+
+    /// Takes the key ring of the cluster that this node enters.
+    mutating func adopt(_ ring: KeyRing) {
+        self.ring = ring
+        fingerprint = ring.amendments.reduce(0) { $0 ^ $1.amendment.fingerprint }
+    }
+
+    // MARK: Admissions
+
+    /// Whether this node may admit a joiner.
+    ///
+    /// Not during a rotation: the request lists whom the old key has admitted, and would lack this one.
+    func mayAdmit(at now: Instant) -> Bool { admissionsPausedUntil <= now }
+
+    /// Signs a joiner's admission and adds it to the ring; `nil` when the ring refuses it.
+    mutating func admit(_ request: GossipMessage.JoinRequest) -> Admission? {
+        var admission = Admission(
+            nodeKey: request.key, invitation: request.invitation,
+            tokenSignature: request.tokenSignature, admitter: id)
+        admission.signature = key.sign(admission.statement)
+        return ring?.add(admission) == .added ? admission : nil
+    }
+
+    /// Adds admissions that others have signed, up to the first forged one.
+    mutating func add(_ admissions: [Admission]) -> (added: [Admission], isForged: Bool) {
+        ring?.add(contentsOf: admissions) ?? ([], false)
+    }
+
+    // MARK: Key-ring changes
+
+    /// Records the lock's voters; they are persisted, because the last known set still holds after a
+    /// restart.
+    mutating func setVoters(_ list: [NodeID], emit: (GossipEffect) -> Void) {
+        guard !list.isEmpty, voters != Set(list) else { return }
+        voters = Set(list)
+        if ring != nil { emit(.persist([MembershipRows.voters(list.sorted())])) }
+    }
+
+    /// Signs a change that is in this node's own log.
+    func certify(_ amendment: Amendment) -> AmendmentCertificate? {
+        guard let cluster else { return nil }
+        var certificate = AmendmentCertificate(amendment: amendment, signer: id)
+        certificate.signature = key.sign(certificate.statement(in: cluster))
+        return certificate
+    }
+
+    /// The certificates of a node's key rotations and eviction, to show to a peer.
+    ///
+    /// A voter that still has its first key, which everybody knows, signs those about others again: a
+    /// peer that was away may not know the original signer.
+    func certificates(about node: NodeID) -> [AmendmentCertificate] {
+        guard let ring else { return [] }
+        let known = ring.certificates(about: node)
+        guard node != id, voters.contains(id), ring.certificates(about: id).isEmpty else {
+            return known
+        }
+        return known.map { certify($0.amendment) ?? $0 }
+    }
+
+    /// Decides whether to believe a change that a peer has sent.
+    ///
+    /// Each node learns the voters from the lock's leader. A change whose signer is not a known voter
+    /// is ignored, because the leader will send it again.
+    func check(_ certificate: AmendmentCertificate, context: NodeContext) -> Verdict {
+        guard let ring, !ring.knows(certificate.amendment.mark) else { return .ignore }
+        if isOwnRotation(certificate.amendment) { return .apply }
+        guard
+            voters.contains(certificate.signer) || context.mutation.isOn(.believesAnyAmendment)
+                || evictsThisNewcomer(certificate),
+            ring[certificate.signer] != nil
+        else { return .ignore }
+        let (signature, signer) = (certificate.signature, certificate.signer)
+        let statement = certificate.statement(in: ring.cluster)
+        if ring.verify(signature, of: statement, by: signer) { return .apply }
+        // Signed with a key that the voter has rotated since: the leader will send it again.
+        return ring.verify(signature, of: statement, byFormer: signer) ? .ignore : .forged
+    }
+
+    /// Applies and persists a committed change; `nil` when it was known.
+    mutating func apply(
+        _ certificate: AmendmentCertificate, emit: (GossipEffect) -> Void
+    ) -> Change? {
+        let amendment = certificate.amendment
+        guard let voided = ring?.amend(certificate) else { return nil }
+        fingerprint ^= amendment.fingerprint
+        let isEvicted = evictsSelf(amendment, voiding: voided)
+        // One write: the disk alone must tell a node its ID under a later key, and whether it is out.
+        let owner = amendment.renewed == id ? [MembershipRows.owner(id)] : []
+        let eviction = isEvicted ? [MembershipRows.shutOut(by: amendment.mark)] : []
+        emit(.persist(owner + eviction + [MembershipRows.amendment(certificate)]))
+        guard isEvicted else { return .applied(removed: (amendment.evicted + voided).sorted()) }
+        shutOut = amendment
+        return .evictedSelf
+    }
+
+    /// Whether this node has never learned the voters, and this change evicts it.
+    ///
+    /// No leader contacts a node that is evicted before its first lease, so any member may tell it. That
+    /// member could keep a newcomer out anyway, and no other change is accepted this way.
+    private func evictsThisNewcomer(_ certificate: AmendmentCertificate) -> Bool {
+        guard voters.isEmpty, var ring, let voided = ring.amend(certificate) else { return false }
+        return evictsSelf(certificate.amendment, voiding: voided)
+    }
+
+    /// Whether a change names this node or voids its admission.
+    ///
+    /// That the ring lacks this node is no proof: the disk may have lost an admission.
+    private func evictsSelf(_ amendment: Amendment, voiding voided: [NodeID]) -> Bool {
+        amendment.evicted.contains(id) || voided.contains(id)
+    }
+
+    // MARK: Key rotation
+
+    /// Signs the request to replace this node's key, and pauses admissions until the lock answers.
+    mutating func planRotation(to next: NodeKey) -> Succession? {
+        guard let ring else { return nil }
+        nextKey = next.owned(by: id)
+        admissionsPausedUntil = .distantFuture
+        var succession = Succession(
+            node: id, serial: ring.serial(of: id) + 1, newKey: next.publicKey.bytes,
+            spared: ring.letIn(by: [id], isTransitive: false))
+        succession.signature = key.sign(succession.statement(in: ring.cluster))
+        return succession
+    }
+
+    /// Forgets the planned key, and resumes admissions.
+    mutating func endRotation() {
+        nextKey = nil
+        admissionsPausedUntil = .zero
+    }
+
+    /// Switches to the planned key, if the ring names it as this node's.
+    mutating func completeRotation() -> Rotation {
+        guard let current = ring?[id], current != key.publicKey else { return .unchanged }
+        guard let next = nextKey, next.publicKey == current else { return .superseded }
+        key = next
+        endRotation()
+        return .completed
+    }
+
+    /// Tells the driver, once, of a rotation that `restore` has completed.
+    mutating func reportRestoredRotation(emit: (GossipEffect) -> Void) {
+        guard isRotationUnreported else { return }
+        isRotationUnreported = false
+        // An older version wrote this row after the rotation's, and may have crashed in between.
+        emit(.persist([MembershipRows.owner(id)]))
+        emit(.keyRenewed(key.publicKey))
+    }
+
+    /// Whether this is the rotation that this node has requested; it needs no voter's signature.
+    private func isOwnRotation(_ amendment: Amendment) -> Bool {
+        guard let ring, let nextKey, case .succession(let succession) = amendment.change,
+            succession.node == id, succession.newKey == nextKey.publicKey.bytes
+        else { return false }
+        return ring.verify(
+            succession.signature, of: succession.statement(in: ring.cluster), by: id)
+    }
+}

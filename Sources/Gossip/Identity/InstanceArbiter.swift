@@ -1,0 +1,187 @@
+import Model
+
+/// Decides which of two process instances of a peer is believed: the original, as long as it runs.
+///
+/// A new instance that answers from the original's own address replaces it, since two cannot share an
+/// address. Otherwise the original is challenged and has `lifeTimeout` to answer. If it does, the new
+/// instance is a duplicate and is told so. If not, the new instance takes over.
+struct InstanceArbiter: Sendable {
+    /// Whether a new instance is believed.
+    enum Decision {
+        case accept
+        /// Not yet; send these challenges, if any.
+        case wait([Outgoing])
+    }
+
+    /// A step in the outcome of an inquiry.
+    ///
+    /// They are performed in order. `accept` releases held packets, which may change what later steps find.
+    enum Action {
+        case send(Outgoing)
+        /// Believe this instance of the node.
+        case accept(BootID, of: NodeID, PeerSession.Proof)
+        /// Record the original's answer, and forget the other instances.
+        case confirm(AuthenticPacket)
+        /// Count a duplicate, and send it `refusal` if it has answered from an address.
+        case reject(BootID, of: NodeID, at: PeerAddress?)
+        /// Take in the alive message that was waiting for the inquiry.
+        case adopt(AliveStatement)
+        /// Ask the node for its alive message, if the table has that of another instance.
+        case refresh(NodeID)
+    }
+
+    /// The challenges to originals that await an answer.
+    private(set) var inquiries = Inquiries()
+
+    /// When an inquiry next needs `timeOut`.
+    var nextDeadline: Instant? { inquiries.nextDue }
+
+    // MARK: New instances
+
+    /// Decides on an instance that has proven that it runs.
+    mutating func arbitrate(
+        _ boot: BootID, of node: NodeID, _ proof: PeerSession.Proof, sessions: inout PeerSessions,
+        table: MemberTable, context: inout NodeContext, emit: (GossipEffect) -> Void
+    ) -> Decision {
+        guard let original = sessions.knownInstance(of: node, table: table, context: context),
+            original.boot != boot
+        else { return .accept }
+        let isAtSameAddress =
+            switch proof.channel {
+            case .datagram:
+                proof.source == original.address || proof.source == sessions[node]?.source
+            // A challenge by stream goes to the table's address and nowhere else.
+            case .stream: table.address(of: node) == original.address
+            }
+        guard !isAtSameAddress else { return .accept }
+        sessions.keep(proof, of: boot, node)
+        return .wait(
+            inquire(about: node, original, sessions: sessions, context: &context, emit: emit))
+    }
+
+    /// Decides on an alive message, which may come from another instance than the known one.
+    mutating func arbitrate(
+        _ alive: AliveStatement, sessions: inout PeerSessions, table: MemberTable, key: NodeKey,
+        context: inout NodeContext, emit: (GossipEffect) -> Void
+    ) -> Decision {
+        let node = alive.subject
+        guard let original = sessions.knownInstance(of: node, table: table, context: context),
+            original.boot != alive.boot, table.boot(of: node) != alive.boot
+        else { return .accept }
+        if sessions[node]?.isRetired(alive.boot) == true {
+            // That instance was known first, and may still be running.
+            let challenge = sessions.challengeRetired(
+                alive.boot, of: node, at: alive.address, key: key, context: context)
+            return .wait(challenge.map { [$0] } ?? [])
+        }
+        guard alive.address != original.address else { return .accept }
+        let challenges = inquire(
+            about: node, original, sessions: sessions, context: &context, emit: emit)
+        inquiries.contend(alive)
+        return .wait(challenges)
+    }
+
+    // MARK: Inquiries
+
+    /// Ends an inquiry in favour of the original; `nil` when the packet does not answer one.
+    mutating func originalAnswered(
+        _ packet: AuthenticPacket, sessions: PeerSessions, at now: Instant
+    ) -> [Action]? {
+        let node = packet.sender
+        guard case .challengeAnswer(let nonce, let floor) = packet.message,
+            let inquiry = inquiries[node], inquiry.number == nonce, inquiry.boot == packet.boot,
+            sessions[node]?.isRetired(packet.boot) != true
+        else { return nil }
+        inquiries.end(node)
+        var actions: [Action] = []
+        if sessions[node]?.boot != inquiry.boot {
+            actions.append(.accept(inquiry.boot, of: node, packet.proof(above: floor, at: now)))
+        }
+        actions.append(.confirm(packet))
+        for pending in sessions[node]?.pending ?? [] where pending.boot != inquiry.boot {
+            // An instance that answered after the inquiry began may be the original's successor.
+            guard let proof = pending.proof, proof.at <= inquiry.begun else { continue }
+            let address = proof.channel == .datagram ? proof.source : nil
+            actions.append(.reject(pending.boot, of: node, at: address))
+        }
+        if let contender = inquiry.contender {
+            // So that the original overrides what was said in its name.
+            actions.append(.send(.toMember(.rumours([.alive(contender)]), node, via: .datagram)))
+        }
+        return actions
+    }
+
+    /// Repeats a due challenge, or lets the newest instance replace an original that stayed silent.
+    mutating func timeOut(
+        _ inquiry: Inquiry, sessions: PeerSessions, context: NodeContext
+    ) -> [Action] {
+        guard inquiry.endsAt <= context.now else {
+            return challenge(inquiry, context: context).map(Action.send)
+        }
+        inquiries.end(inquiry.node)
+        let proven = (sessions[inquiry.node]?.pending ?? []).compactMap { pending in
+            pending.proof.map { (boot: pending.boot, proof: $0) }
+        }
+        var actions: [Action] = []
+        if let newest = proven.max(by: { $0.proof.at < $1.proof.at }) {
+            actions.append(.accept(newest.boot, of: inquiry.node, newest.proof))
+        }
+        if let contender = inquiry.contender { actions.append(.adopt(contender)) }
+        return actions + [.refresh(inquiry.node)]
+    }
+
+    /// Ends the inquiry about a node without an outcome.
+    mutating func cancel(_ node: NodeID) { inquiries.end(node) }
+
+    /// Restarts all timeouts after this process was stalled: answers may be waiting unread.
+    mutating func forgiveStall(context: NodeContext) {
+        inquiries.prolong(until: context.now + context.configuration.lifeTimeout)
+    }
+
+    /// Tells a duplicate that the original is running; `nil` when it is itself the believed instance.
+    ///
+    /// `address` must be one from which it has answered, so that nobody else is flooded.
+    func refusal(
+        of duplicate: BootID, _ node: NodeID, at address: PeerAddress, sessions: PeerSessions,
+        table: MemberTable, context: NodeContext
+    ) -> Outgoing? {
+        guard let original = sessions.knownInstance(of: node, table: table, context: context),
+            original.boot != duplicate
+        else { return nil }
+        return .toAddress(
+            .refusal(of: duplicate, elder: original.boot, at: original.address), node, at: address,
+            via: .datagram)
+    }
+
+    /// Starts an inquiry, unless one is running or the original has answered one a moment ago.
+    private mutating func inquire(
+        about node: NodeID, _ original: PeerSessions.Instance, sessions: PeerSessions,
+        context: inout NodeContext, emit: (GossipEffect) -> Void
+    ) -> [Outgoing] {
+        let (now, timeout) = (context.now, context.configuration.lifeTimeout)
+        guard inquiries[node] == nil else { return [] }
+        if let last = sessions[node]?.vouchedAt, now - last < timeout { return [] }
+        let nonce = context.mutation.isOn(.believesOldAnswers) ? 1 : context.random.next()
+        let inquiry = Inquiry(
+            node: node, boot: original.boot, address: original.address, number: nonce, begun: now,
+            endsAt: now + timeout, nextAsk: now)
+        guard inquiries.begin(inquiry) else {
+            emit(.dropped(reason: "busy"))
+            return []
+        }
+        return challenge(inquiry, context: context)
+    }
+
+    private mutating func challenge(_ inquiry: Inquiry, context: NodeContext) -> [Outgoing] {
+        inquiries.ask(
+            inquiry.node, at: context.now,
+            interval: context.configuration.lifeTimeout / Inquiry.asksMax)
+        // The first goes by stream, too, in case only datagrams are lost.
+        let channels: [Channel] = inquiry.asked == 0 ? [.datagram, .stream] : [.datagram]
+        return channels.map {
+            .toAddress(
+                .challenge(number: inquiry.number, boot: inquiry.boot), inquiry.node,
+                at: inquiry.address, via: $0)
+        }
+    }
+}

@@ -1,0 +1,126 @@
+import Model
+
+/// Sends credentials to peers that cannot authenticate this node, or that this node rejects.
+///
+/// They go by stream, to whatever key answers: a peer that does not know this node's key could not decrypt
+/// a datagram, this node may not know the peer's key, and credentials are no secret.
+struct Introducer: Sendable {
+    private var seeds = SeedContacts()
+    /// Limits the notices to all rejected nodes together.
+    private var noticeLimit: RateLimit
+
+    /// The size of an introduction's envelope, kind, key and count.
+    private static let headSizeBytes = Envelope.overheadSizeBytes + PublicKey.sizeBytes + 16
+
+    init(at now: Instant) {
+        noticeLimit = RateLimit(perSecond: GossipConfiguration.lastWordsPerSecondMax, at: now)
+    }
+
+    /// Sets the addresses to contact while members are missing.
+    mutating func useSeeds(_ addresses: [PeerAddress]) { seeds = SeedContacts(addresses) }
+
+    /// Shows a member this node's key rotations, if any, and on request its admissions.
+    func introduce(
+        to member: NodeID, withAdmissions: Bool, table: MemberTable, identity: Identity
+    ) -> Outgoing? {
+        guard member != identity.id, let cluster = identity.cluster, !identity.isEvicted(member),
+            let message = Introducer.message(
+                about: identity.id, withAdmissions: withAdmissions, table: table, identity: identity
+            ),
+            let address = table.address(of: member)
+        else { return nil }
+        return .toAnyKey(message, member, at: address, cluster: cluster)
+    }
+
+    /// Counts a reconnection round, and introduces this node to each due seed at which no live member is
+    /// known.
+    ///
+    /// This finds members whose stored addresses are all out of date (`Docs/Internals/Decisions/0041`). The
+    /// seed's identity is unknown, so the frame names no receiver. A member that gets it probes this node,
+    /// and so reveals its own address.
+    mutating func contactSeeds(
+        isLeaving: Bool, table: MemberTable, identity: Identity
+    ) -> [Outgoing] {
+        let isMissing = !table.dead.isEmpty || !table.suspects.isEmpty || table.aliveCount == 1
+        var due = seeds.nextRound(isAnyMemberMissing: isMissing)
+        guard !due.isEmpty, !isLeaving else { return [] }
+        table.forEach { member in
+            guard member.state == .alive else { return }
+            let address = member.alive.address
+            due.removeAll { $0 == address }
+        }
+        guard !due.isEmpty, let cluster = identity.cluster,
+            let message = Introducer.message(
+                about: identity.id, withAdmissions: true, table: table, identity: identity)
+        else { return [] }
+        return due.map { .toAnyKey(message, .none, at: $0, cluster: cluster) }
+    }
+
+    /// Shows a rejected node the key-ring changes about it and about its `sponsors`; it would retry forever.
+    ///
+    /// The notice goes only to an address that the node has signed, so packets forged in its name cannot
+    /// direct a flood elsewhere.
+    mutating func rejectionNotice(
+        to node: NodeID, sponsors: [NodeID], answering envelope: Envelope?, table: MemberTable,
+        identity: Identity, at now: Instant
+    ) -> Outgoing? {
+        guard noticeLimit.admits(at: now), let cluster = identity.cluster,
+            let address = envelope.flatMap({ Introducer.signedAddress(in: $0, identity: identity) })
+                ?? table.address(of: node),
+            let message = Introducer.message(
+                about: node, sponsors: sponsors, table: table, identity: identity)
+        else { return nil }
+        return .toAnyKey(message, node, at: address, cluster: cluster)
+    }
+
+    /// The credentials of a node; `nil` when there are none to show.
+    ///
+    /// First come the newest key-ring changes about it and its `sponsors` that fit, then on request its
+    /// nearest admissions and its alive message.
+    static func message(
+        about node: NodeID, sponsors: [NodeID] = [], withAdmissions: Bool = false,
+        table: MemberTable, identity: Identity
+    ) -> GossipMessage? {
+        guard let ring = identity.ring else { return nil }
+        // The receiver treats the sender as unauthenticated, and so accepts only small frames.
+        var room = GossipMessage.introductionSizeBytesMax - headSizeBytes
+        var credentials: [Rumour] = []
+        func add(_ rumours: [Rumour], last most: Int) {
+            let fitting = rumours.suffix(most).reversed().prefix { rumour in
+                let sizeBytes = rumour.encoded.count
+                guard sizeBytes <= room else { return false }
+                room -= sizeBytes
+                return true
+            }
+            credentials += fitting.reversed()
+        }
+        add(
+            ([node] + sponsors).flatMap(identity.certificates).map(Rumour.amendment),
+            last: GossipMessage.credentialsMax - GossipMessage.admissionsShownMax - 1)
+        if withAdmissions {
+            add(ring.chain(of: node).map(Rumour.admission), last: GossipMessage.admissionsShownMax)
+            if let alive = table[node]?.alive { add([.alive(alive)], last: 1) }
+        }
+        return credentials.isEmpty ? nil : .introduction(key: identity.key.publicKey, credentials)
+    }
+
+    /// The address in the alive message of a rejected node's introduction, if the node has signed it.
+    ///
+    /// The member table may not have it: a copied disk can run elsewhere, and a node that joined too late
+    /// was never heard of.
+    private static func signedAddress(in envelope: Envelope, identity: Identity) -> PeerAddress? {
+        guard let cluster = identity.cluster, GossipMessage.isIntroduction(envelope.payload),
+            case .introduction(let key, let credentials)? = try? GossipMessage(
+                decoding: envelope.payload)
+        else { return nil }
+        for case .alive(let alive) in credentials where alive.subject == envelope.sender {
+            let isSigned =
+                identity.verifiesWithAnyKey(alive)
+                || key.id == alive.subject
+                    && identity.scheme.verify(
+                        alive.signature[...], of: alive.statement(in: cluster), by: key)
+            return isSigned ? alive.address : nil
+        }
+        return nil
+    }
+}

@@ -1,0 +1,35 @@
+import Model
+
+/// Credentials that a peer has sent: who admitted it, why it has a new key, or why the receiver is rejected.
+///
+/// Each credential carries its own signature. So it is valid when replayed, and before either node has
+/// answered the other's challenge.
+struct Introduction {
+    let envelope: Envelope
+    /// The key that has signed the packet.
+    let key: PublicKey
+    let credentials: [Rumour]
+
+    /// Whether it holds only admissions, up to the limit, key-ring changes and the sender's alive message.
+    var isWellFormed: Bool {
+        let areCredentials = credentials.allSatisfy { rumour in
+            switch rumour {
+            case .admission, .amendment: true
+            case .alive(let alive): alive.subject == envelope.sender
+            case .leave, .suspect: false
+            }
+        }
+        return areCredentials
+            && credentials.count { $0.admission != nil } <= GossipMessage.admissionsShownMax
+    }
+
+    /// The sponsors and token issuers in the sender's chain that were evicted or have rotated their key.
+    ///
+    /// They explain why a sender is not a member: it may have joined too late to be spared.
+    func changedSponsors(in ring: KeyRing) -> [NodeID] {
+        let sponsors = credentials.compactMap(\.admission).flatMap {
+            [$0.admitter, $0.invitation.inviter]
+        }
+        return Set(sponsors).sorted().filter { ring.isEvicted($0) || ring.serial(of: $0) > 0 }
+    }
+}

@@ -1,0 +1,126 @@
+import Model
+
+/// The joining node's side of a join: shows a token to one seed after another, and verifies the reply.
+struct Joiner: Sendable {
+    /// What to do when `nextDeadline` has come.
+    enum Step {
+        case ask(Outgoing)
+        /// All attempts are used up; report this.
+        case giveUp(GossipEffect)
+    }
+
+    /// How a join ends when a seed answers.
+    enum Outcome {
+        case admitted(Welcome)
+        case refused(JoinRefusal)
+    }
+
+    /// A verified reply that makes this node a member.
+    struct Welcome {
+        var ring: KeyRing
+        /// The key-ring changes and admissions in `ring`, in the order in which they were added.
+        var amendments: [AmendmentCertificate]
+        var admissions: [Admission]
+        /// The first page of the sponsor's view.
+        var view: [Rumour]
+        /// The reply's envelope, which names the sponsor.
+        var envelope: Envelope
+    }
+
+    private let seeds: [PeerAddress]
+    private let token: JoinToken
+    /// The reply must repeat it, so that a recorded reply has no effect.
+    private let nonce: UInt64
+    /// How many requests were sent.
+    private(set) var attemptCount = 0
+    /// When the next seed is asked, or the join is given up.
+    private(set) var nextDeadline: Instant
+    /// The last provisional refusal, reported if nothing else comes.
+    private var refusal: JoinRefusal?
+
+    /// The most seeds that are asked.
+    static let seedsMax = 16
+
+    /// Starts a join, with the first request due at once; `seeds` must not be empty.
+    init(seeds: [PeerAddress], token: JoinToken, context: inout NodeContext) {
+        self.seeds = Array(seeds.prefix(Joiner.seedsMax))
+        self.token = token
+        nonce = context.random.next()
+        nextDeadline = context.now
+    }
+
+    /// Asks the next seed or gives up; `nil` before the deadline.
+    mutating func step(alive: AliveStatement, identity: Identity, context: NodeContext) -> Step? {
+        guard nextDeadline <= context.now else { return nil }
+        guard attemptCount < max(context.configuration.joinAttemptsMax, seeds.count) else {
+            return .giveUp(refusal.map(GossipEffect.joinRefused) ?? .joinUnreachable)
+        }
+        let seed = seeds[attemptCount % seeds.count]
+        attemptCount += 1
+        nextDeadline = context.now + context.configuration.joinTimeout
+        let (key, scheme) = (identity.key, identity.scheme)
+        let request = GossipMessage.JoinRequest(
+            key: key.publicKey, number: nonce, invitation: token.invitation,
+            tokenSignature: scheme.sign(
+                Admission.tokenStatement(nodeKey: key.publicKey, cluster: token.cluster),
+                secret: scheme.keyPair(seed: token.seed).secret),
+            alive: alive.signed(by: key, in: token.cluster))
+        return .ask(.toAnyKey(.joinRequest(request), .none, at: seed, cluster: token.cluster))
+    }
+
+    /// Reads the reply to this node's request and drops everything else; `nil` while the join goes on.
+    mutating func receive(
+        _ packet: Packet, scheme: any SignatureScheme, context: NodeContext,
+        emit: (GossipEffect) -> Void
+    ) -> Outcome? {
+        guard packet.channel == .stream,
+            let envelope = Envelope.open(packet.bytes, cluster: token.cluster),
+            let key = GossipMessage.strangerKey(in: envelope.payload),
+            Envelope.isGenuine(packet.bytes, by: key, to: context.id, via: .stream, scheme: scheme),
+            let message = try? GossipMessage(decoding: envelope.payload)
+        else {
+            emit(.dropped(reason: "not a member yet"))
+            return nil
+        }
+        switch message {
+        case .joinReply(_, nonce, let genesis, let view):
+            let welcome = verify(genesis, view, envelope, by: key, scheme: scheme, context: context)
+            if let welcome { return .admitted(welcome) }
+            emit(.dropped(reason: "bad join reply"))
+        case .joinRefused(_, nonce, let refusal):
+            guard refusal.isProvisional else { return .refused(refusal) }
+            // This seed or another may learn of the issuer in a moment, or the issuer may reply.
+            self.refusal = refusal
+        default:
+            emit(.dropped(reason: "not a member yet"))
+        }
+        return nil
+    }
+
+    /// Builds the key ring from a reply; its admissions must certify both the sponsor and this node.
+    private func verify(
+        _ genesis: Genesis, _ view: [Rumour], _ envelope: Envelope, by sponsor: PublicKey,
+        scheme: any SignatureScheme, context: NodeContext
+    ) -> Welcome? {
+        // The token names the cluster by the hash of its genesis, so no other can be substituted.
+        guard genesis.clusterID == token.cluster else { return nil }
+        var ring = KeyRing(genesis: genesis, scheme: scheme)
+        ring.mutation = context.mutation
+        // A joiner cannot know who voted when. It takes key-ring changes from its token's issuer,
+        // whom it trusts already.
+        var amendments: [AmendmentCertificate] = []
+        if envelope.sender == token.invitation.inviter {
+            for case .amendment(let certificate) in view where ring.amend(certificate) != nil {
+                amendments.append(certificate)
+            }
+        }
+        let (admissions, isForged) = ring.add(contentsOf: view.compactMap(\.admission))
+        // The last check rejects the holder of a key that was retired before the token was issued.
+        guard !isForged, ring[envelope.sender] == sponsor, ring[context.id] != nil,
+            ring.isInvitationValid(token.invitation)
+        else { return nil }
+        return Welcome(
+            ring: ring, amendments: amendments, admissions: admissions, view: view,
+            envelope: envelope)
+    }
+}

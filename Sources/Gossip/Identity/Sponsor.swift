@@ -1,0 +1,142 @@
+import Model
+
+/// The member's side of one join: admits the joiner, forwards its request to the token's issuer, or
+/// refuses it.
+struct Sponsor {
+    /// A step of the answer; they are performed in order.
+    enum Action {
+        case send(Outgoing)
+        /// Ask other members for this node's admission.
+        case lookUp(NodeID)
+        /// Gossip the new admission.
+        case spread(Admission)
+        /// Take in the joiner's alive message, then send it `welcome`.
+        case welcome
+        /// Send the joiner `refusal`.
+        case refuse(JoinRefusal)
+    }
+
+    private let request: GossipMessage.JoinRequest
+    /// The signed packet that carried the request.
+    private let packet: [UInt8]
+
+    /// Takes a request whose packet is signed by the key that it names.
+    init(_ request: GossipMessage.JoinRequest, packet: [UInt8]) {
+        self.request = request
+        self.packet = packet
+    }
+
+    /// Decides the request; a new admission is added to the key ring and persisted.
+    func decide(
+        tokens: TokenStore, identity: inout Identity, context: NodeContext,
+        emit: (GossipEffect) -> Void
+    ) -> [Action] {
+        guard let cluster = identity.cluster else { return [] }
+        let joiner = request.key.id
+        guard !identity.isEvicted(joiner) else { return [.refuse(.evicted)] }
+        guard joiner != identity.id, request.alive.subject == joiner,
+            (try? NodeMetadata(decoding: request.alive.metadata)) != nil,
+            identity.scheme.verify(
+                request.alive.signature[...], of: request.alive.statement(in: cluster),
+                by: request.key)
+        else { return [.refuse(.malformed)] }
+        if let known = identity.key(of: joiner) {
+            return known == request.key ? readmit(identity) : [.refuse(.retiredKey)]
+        }
+        if let objection = objection(tokens: tokens, identity: identity, context: context) {
+            return objection
+        }
+        guard let admission = identity.admit(request) else { return [.refuse(.badToken)] }
+        emit(.persist([MembershipRows.admission(admission)]))
+        return [.spread(admission), .welcome]
+    }
+
+    /// The whole view for the joiner.
+    ///
+    /// The first page certifies both the joiner and this node; the others follow as to any member.
+    func welcome(table: MemberTable, identity: Identity) -> [Outgoing] {
+        guard let ring = identity.ring else { return [] }
+        let joiner = request.key.id
+        let own = ring.chain(of: identity.id)
+        let sent = Set(own.map(\.nodeKey.id))
+        let joiners = ring.chain(of: joiner).filter { !sent.contains($0.nodeKey.id) }
+        let pages = ViewPages.all(beginningWith: own + joiners, table: table, identity: identity)
+        let reply = GossipMessage.joinReply(
+            key: identity.key.publicKey, number: request.number, ring.genesis, pages[0])
+        return [.toAddress(reply, joiner, at: request.alive.address, via: .stream)]
+            + pages.dropFirst().map {
+                .toMember(.exchange($0, wantsReply: false), joiner, via: .stream)
+            }
+    }
+
+    /// The message that tells the joiner why it is not admitted.
+    ///
+    /// It is sealed for the cluster that the joiner asked for, which is the only one that it listens to.
+    /// Any key may receive it: the joiner's may be retired, and a refusal is no secret.
+    func refusal(_ reason: JoinRefusal, identity: Identity) -> Outgoing {
+        .toAnyKey(
+            .joinRefused(key: identity.key.publicKey, number: request.number, reason),
+            request.key.id, at: request.alive.address, cluster: request.invitation.cluster)
+    }
+
+    /// Answers a joiner that is admitted already.
+    ///
+    /// A joiner accepts key rotations only from its token's issuer, whose reply it may have missed. This
+    /// node's reply can then look forged to it, so the issuer is asked to reply, too.
+    private func readmit(_ identity: Identity) -> [Action] {
+        guard identity.ring?.amendments.isEmpty == false, request.invitation.inviter != identity.id,
+            holdsValidToken(identity)
+        else { return [.welcome] }
+        return forward(then: .welcome)
+    }
+
+    /// What to do instead of admitting a new node; `nil` when this node may admit it.
+    private func objection(
+        tokens: TokenStore, identity: Identity, context: NodeContext
+    ) -> [Action]? {
+        let issuer = request.invitation.inviter
+        guard request.invitation.cluster == identity.cluster else {
+            return [.refuse(.wrongCluster)]
+        }
+        guard !identity.isEvicted(issuer) else { return [.refuse(.evictedInviter)] }
+        guard identity.key(of: issuer) != nil else {
+            // The issuer may have joined a moment ago, and be known to others.
+            return [.lookUp(issuer), .refuse(.unknownInviter)]
+        }
+        guard holdsValidToken(identity) else { return [.refuse(.badToken)] }
+        if issuer == identity.id {
+            let wall = context.wallTime(at: context.now)
+            if let refusal = tokens.refusal(of: request.invitation, at: wall, identity: identity) {
+                return [.refuse(refusal)]
+            }
+        } else if !context.mutation.isOn(.admitsByAnyToken) {
+            // The provisional refusal tells the joiner whose reply it is waiting for.
+            return forward(then: .refuse(.inviterAsked))
+        }
+        guard identity.mayAdmit(at: context.now) else { return [.refuse(.inviterAsked)] }
+        return identity.ring?.isFull == true ? [.refuse(.full)] : nil
+    }
+
+    /// Forwards the request to the token's issuer, which answers the joiner directly.
+    ///
+    /// Only a holder of the token's secret gets this far, so nobody else can make this node load another.
+    private func forward(then next: Action) -> [Action] {
+        guard packet.count <= GossipMessage.joinRequestSizeBytesMax else {
+            return [.refuse(.malformed)]
+        }
+        return [
+            .send(.toMember(.passedOn(packet[...]), request.invitation.inviter, via: .stream)),
+            next,
+        ]
+    }
+
+    /// Whether a member has issued the token, and the joiner knows its secret.
+    private func holdsValidToken(_ identity: Identity) -> Bool {
+        guard let ring = identity.ring else { return false }
+        return ring.isInvitationValid(request.invitation)
+            && identity.scheme.verify(
+                request.tokenSignature[...],
+                of: Admission.tokenStatement(nodeKey: request.key, cluster: ring.cluster),
+                by: request.invitation.tokenKey)
+    }
+}

@@ -1,0 +1,152 @@
+package import Model
+
+/// What the rest of the node asks of membership besides `handle`.
+extension Membership {
+    // MARK: This node
+
+    /// The node.
+    package var id: NodeID { context.id }
+
+    /// The cluster; `nil` before the node has joined one.
+    package var clusterID: ClusterID? { identity.cluster }
+
+    /// Whether the node belongs to a cluster.
+    package var isMember: Bool { identity.cluster != nil }
+
+    /// Whether the node waits for an earlier process at its former address to answer, and does nothing else.
+    package var isProving: Bool { duplicates.isCheckingAtStartup }
+
+    /// The change that has evicted this node, by name or by voiding its admission.
+    package var shutOut: Amendment? { identity.shutOut }
+
+    /// The rows that a founder must have on disk before anybody hears of the cluster.
+    package var foundingRows: [DurableWrite] {
+        guard let genesis = identity.ring?.genesis else { return [] }
+        return [MembershipRows.genesis(genesis), MembershipRows.member(local.alive)]
+    }
+
+    /// What probes and acks carry for another part of the node: at most `riderSizeBytesMax` bytes, which may
+    /// be lost like any datagram.
+    package var rider: [UInt8] {
+        get { disseminator.payload }
+        set { disseminator.setPayload(newValue) }
+    }
+
+    /// Sets the addresses to contact while members are missing; they are not stored.
+    package mutating func useSeeds(_ addresses: [PeerAddress]) { introducer.useSeeds(addresses) }
+
+    // MARK: Members
+
+    /// All members, this node included, in order of their IDs.
+    package var members: [MemberInfo] { table.all.map(\.info) }
+
+    /// Goes through all members, this node included, in order of their IDs: who it is, how it looks, since
+    /// when on this node's clock, and its labels.
+    package func forEachMember(_ body: (NodeID, MembershipState, Instant, [String]) -> Void) {
+        table.forEach { body($0.id, $0.state, $0.stateSince, $0.metadata.labels) }
+    }
+
+    /// What is known about one member.
+    package func member(_ node: NodeID) -> MemberInfo? { table[node]?.info }
+
+    /// Rises with each change of a member, so that others need not compare them all.
+    package var revision: UInt64 { table.revision }
+
+    /// How many members there are, this node included, whatever their state.
+    package var memberCount: Int { table.count }
+
+    /// How many members look alive from here, this node included.
+    package var aliveCount: Int { table.aliveCount }
+
+    /// How many nodes the cluster has admitted, those included that left, died or were evicted.
+    package var admittedCount: Int { identity.ring?.count ?? 0 }
+
+    /// How many nodes a cluster can ever admit.
+    package static let admittedMax = KeyRing.membersMax
+
+    /// How many rumours wait to be sent; at most `GossipConfiguration.rumoursMax`.
+    package var rumourCount: Int { disseminator.count }
+
+    /// Whether a member's entry is from another process than the running one: it has restarted, or is
+    /// duplicated.
+    package func isOutdated(_ sender: NodeID) -> Bool { sessions.isOutdated(sender, in: table) }
+
+    /// Who is at the other end of a stream, by the ID of the key that it has proven.
+    package func standing(ofKey key: NodeID) -> StreamStanding { identity.standing(ofKey: key) }
+
+    // MARK: Join tokens
+
+    /// Issues a token that admits nodes until it expires, is used up, or is revoked.
+    ///
+    /// - Throws: `notMember` or `tooMany`; nothing has changed then.
+    package mutating func issueToken(
+        lifetime: Duration, usesMax: UInt32? = nil, at now: Instant
+    ) throws(TokenFailure) -> IssuedToken {
+        try tokens.issue(
+            lifetime: lifetime, usesMax: usesMax, at: context.wallTime(at: now), identity: identity,
+            context: &context)
+    }
+
+    /// Revokes a token by its name or a unique prefix; the nodes that it has admitted stay.
+    ///
+    /// - Throws: `unknown` or `ambiguous`; nothing has changed then.
+    package mutating func revokeToken(_ name: String) throws(TokenFailure) -> DurableWrite {
+        try tokens.revoke(name)
+    }
+
+    /// This node's unexpired tokens, earliest expiry first.
+    package func tokenStatuses(at now: Instant) -> [TokenStatus] {
+        tokens.statuses(at: context.wallTime(at: now), identity: identity)
+    }
+
+    // MARK: Key-ring changes
+
+    /// All key-ring changes that this node knows, the earliest first.
+    package var amendments: [Amendment] { identity.ring?.amendments.map(\.amendment) ?? [] }
+
+    /// A digest of `amendments`.
+    package var amendmentsFingerprint: UInt64 { identity.fingerprint }
+
+    /// The change that has evicted a node.
+    package func eviction(of node: NodeID) -> Amendment? { identity.ring?.eviction(of: node) }
+
+    /// The eviction to request from the lock: with a cascade it names everybody whom the node has admitted,
+    /// directly or not; without one it spares those whom it has admitted directly.
+    package func plannedEviction(of node: NodeID, isCascading: Bool, at now: Instant) -> Eviction {
+        identity.planEviction(of: node, isCascading: isCascading, time: context.wallTime(at: now))
+    }
+
+    /// How many times this node's key was rotated.
+    package var keySerial: UInt32 { identity.ring?.serial(of: id) ?? 0 }
+
+    /// Whether another holder of this node's key has rotated it.
+    package var isSuperseded: Bool { identity.isSuperseded }
+
+    /// Whether this is the node's current key.
+    package func speaks(under other: PublicKey) -> Bool { identity.key.publicKey == other }
+
+    /// The rows from which the next start, with the current key, learns the node's ID.
+    package var keyRows: [DurableWrite] {
+        [MembershipRows.owner(id)]
+            + (identity.ring?.certificates(about: id) ?? []).map(MembershipRows.amendment)
+    }
+
+    /// The rotation to request from the lock; nobody is admitted until the lock answers.
+    package mutating func planSuccession(to next: NodeKey) -> Succession? {
+        identity.planRotation(to: next)
+    }
+
+    /// Keeps the current key, because the lock has refused the rotation.
+    package mutating func dropSuccession() { identity.endRotation() }
+
+    // MARK: Statements about the lock
+
+    /// Signs a statement about the lock with this node's key; `nil` outside a cluster.
+    package func sign(lock statement: [UInt8]) -> [UInt8]? { identity.sign(lock: statement) }
+
+    /// Whether a member has signed a statement about the lock.
+    package func verifies(_ signature: [UInt8], ofLock statement: [UInt8], by node: NodeID) -> Bool
+    {
+        identity.verifies(signature, ofLock: statement, by: node)
+    }
+}

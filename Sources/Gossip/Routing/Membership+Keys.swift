@@ -1,0 +1,92 @@
+import Model
+
+/// Routes key-ring changes to the components that they affect, and introductions to and from peers.
+extension Membership {
+    /// How many members each node tells of a key-ring change; fingerprints and the lock reach the rest.
+    private static let changeFanout = 6
+
+    // MARK: Key-ring changes
+
+    /// Signs and applies a change that is in this node's own log.
+    mutating func committed(_ amendment: Amendment, emit: (GossipEffect) -> Void) {
+        guard identity.ring?.knows(amendment.mark) == false,
+            let certificate = identity.certify(amendment)
+        else { return }
+        // The affected nodes are told first: afterwards nothing is sent to an evicted one.
+        let affected = amendment.evicted + [amendment.renewed].compactMap { $0 }
+        for node in affected where identity.key(of: node) != nil {
+            send(.rumours([.amendment(certificate)]), to: node, via: .stream, emit: emit)
+        }
+        apply(certificate, emit: emit)
+    }
+
+    mutating func apply(_ certificate: AmendmentCertificate, emit: (GossipEffect) -> Void) {
+        let (amendment, now) = (certificate.amendment, context.now)
+        guard let change = identity.apply(certificate, emit: emit) else { return }
+        guard case .applied(let removed) = change else {
+            stop()
+            if let member = table[id] { table.move(member, to: .evicted, at: now, emit: emit) }
+            return emit(.shutOut(amendment))
+        }
+        for node in removed {
+            sessions.remove(node)
+            arbiter.cancel(node)
+            duplicates.forgetRefusal(by: node)
+            table.evict(node, at: now, emit: emit)
+        }
+        // A node announces its own new key widely, by stream, while it still signs with the old one.
+        let isOwn = amendment.renewed == id
+        let count = isOwn ? LocalMember.directRecipientsMax : Membership.changeFanout
+        let channel: Channel = isOwn ? .stream : .datagram
+        for member in table.drawOthers(count, using: &context.random) {
+            send(.rumours([.amendment(certificate)]), to: member, via: channel, emit: emit)
+        }
+        if isOwn { completeRotation(emit: emit) }
+        if !isStopped { emit(.amended(amendment)) }
+    }
+
+    private mutating func completeRotation(emit: (GossipEffect) -> Void) {
+        switch identity.completeRotation() {
+        case .unchanged: break
+        case .superseded:
+            stop()
+            emit(.superseded)
+        case .completed:
+            SuspicionRules.signAccusationsAgain(table: &table, identity: identity)
+            emit(.keyRenewed(identity.key.publicKey))
+            announce(above: local.alive.incarnation, emit: emit)
+        }
+    }
+
+    // MARK: Introductions
+
+    mutating func receive(_ introduction: Introduction, emit: (GossipEffect) -> Void) {
+        let sender = introduction.envelope.sender
+        merge(introduction.credentials, from: nil, emit: emit)
+        guard let ring = identity.ring, ring[sender] != introduction.key else { return }
+        emit(.dropped(reason: "unknown key"))
+        let sponsors = introduction.changedSponsors(in: ring)
+        guard ring[sender] == nil, !sponsors.isEmpty else { return }
+        notifyRejected(sender, sponsors: sponsors, answering: introduction.envelope, emit: emit)
+    }
+
+    mutating func introduce(
+        to member: NodeID, withAdmissions: Bool = false, emit: (GossipEffect) -> Void
+    ) {
+        guard !isSilent else { return }
+        let introduction = introducer.introduce(
+            to: member, withAdmissions: withAdmissions, table: table, identity: identity)
+        send(introduction, emit: emit)
+    }
+
+    mutating func notifyRejected(
+        _ node: NodeID, sponsors: [NodeID] = [], answering envelope: Envelope? = nil,
+        emit: (GossipEffect) -> Void
+    ) {
+        guard !isStopped else { return }
+        let notice = introducer.rejectionNotice(
+            to: node, sponsors: sponsors, answering: envelope, table: table, identity: identity,
+            at: context.now)
+        send(notice, emit: emit)
+    }
+}

@@ -1,0 +1,155 @@
+import Model
+
+/// Routes rumours to the components that judge them, and what these accept to the disseminator.
+extension Membership {
+    /// A digest of the view: what the members have said about themselves, and the key-ring changes.
+    var fingerprint: UInt64 { table.fingerprint ^ identity.fingerprint }
+
+    mutating func spread(_ rumour: Rumour) { disseminator.spread(rumour, context: context) }
+
+    // MARK: Incoming rumours
+
+    /// Takes in rumours: first key-ring changes, then admissions, then the statements that depend on them.
+    ///
+    /// Members pass on only what they have verified. So the first forged rumour ends the reading, and its
+    /// sender cannot make this node verify thousands.
+    mutating func merge(_ rumours: [Rumour], from sender: NodeID?, emit: (GossipEffect) -> Void) {
+        guard !rumours.isEmpty else { return }
+        for case .amendment(let certificate) in rumours {
+            let verdict = identity.check(certificate, context: context)
+            guard verdict != .forged else { return emit(.dropped(reason: "forged statement")) }
+            if verdict == .apply { apply(certificate, emit: emit) }
+        }
+        guard !isStopped else { return }
+        var leaves: [NodeID: LeaveStatement] = [:]
+        for case .leave(let leave) in rumours { leaves[leave.subject] = leave }
+        let (added, isForged) = identity.add(rumours.compactMap(\.admission))
+        for admission in added {
+            emit(.persist([MembershipRows.admission(admission)]))
+            if leaves[admission.nodeKey.id] == nil { spread(.admission(admission)) }
+        }
+        guard !isForged else { return emit(.dropped(reason: "forged statement")) }
+        for rumour in rumours {
+            let isValid =
+                switch rumour {
+                case .admission, .amendment: true
+                case .alive(let alive):
+                    merge(alive, leave: leaves[alive.subject], from: sender, emit: emit)
+                case .leave(let leave): merge(leave, emit: emit)
+                case .suspect(let accusation): merge(accusation, from: sender, emit: emit)
+                }
+            guard isValid || identity.isSignedWithRetiredKey(rumour) else {
+                return emit(.dropped(reason: "forged statement"))
+            }
+        }
+    }
+
+    /// Returns `false` when the signature is wrong, as do the two functions below.
+    private mutating func merge(
+        _ alive: AliveStatement, leave: LeaveStatement?, from sender: NodeID?,
+        emit: (GossipEffect) -> Void
+    ) -> Bool {
+        guard alive.subject != id else {
+            return perform(
+                local.check(alive, identity: identity, at: context.now, emit: emit), emit: emit)
+        }
+        switch table.screen(alive, identity: identity, context: context, emit: emit) {
+        case .forged: return false
+        case .ignored: break
+        case .unknownSubject:
+            if let sender { lookUp(alive.subject, asking: sender, emit: emit) }
+        case .accepted(let metadata):
+            let decision = arbiter.arbitrate(
+                alive, sessions: &sessions, table: table, key: identity.key, context: &context,
+                emit: emit)
+            if case .wait(let challenges) = decision {
+                send(challenges, emit: emit)
+            } else if let leave, table.isOverridden(alive, by: leave, identity: identity) {
+                apply(alive, metadata, leave: leave, emit: emit)
+            } else {
+                apply(alive, metadata, leave: nil, emit: emit)
+            }
+        }
+        return true
+    }
+
+    private mutating func merge(_ leave: LeaveStatement, emit: (GossipEffect) -> Void) -> Bool {
+        guard leave.subject != id else {
+            return perform(local.check(leave, identity: identity), emit: emit)
+        }
+        switch table.merge(leave, identity: identity, context: context, emit: emit) {
+        case .forged: return false
+        case .ignored, .unknownSubject: break
+        case .accepted: spread(.leave(leave))
+        }
+        return true
+    }
+
+    private mutating func merge(
+        _ accusation: SuspectStatement, from sender: NodeID?, emit: (GossipEffect) -> Void
+    ) -> Bool {
+        guard accusation.subject != id else {
+            if local.hasRefuted(accusation) { disseminator.repeatRefutation(to: sender) }
+            let verdict = local.check(accusation, identity: identity, context: context, emit: emit)
+            return perform(verdict, emit: emit)
+        }
+        let verdict = detector.accused(
+            accusation, table: &table, identity: identity, context: &context, emit: emit)
+        if verdict == .suspected { spread(.suspect(accusation)) }
+        return verdict != .forged
+    }
+
+    /// Hands another member's verified alive message to every component that follows the members.
+    mutating func apply(
+        _ alive: AliveStatement, _ metadata: NodeMetadata, leave: LeaveStatement?,
+        emit: (GossipEffect) -> Void
+    ) {
+        let previous = table.state(of: alive.subject)
+        if let known = table[alive.subject] { sessions.keepAddress(in: known.alive) }
+        table.apply(alive, metadata, leave: leave, at: context.now, emit: emit)
+        detector.addToRound(alive.subject, previous: previous, table: table, context: &context)
+        disseminator.spread(alive, leave: leave, isNewMember: previous == nil, context: context)
+    }
+
+    // MARK: This node's own statements
+
+    /// Acts on a statement about this node; returns `false` when it is forged.
+    private mutating func perform(
+        _ verdict: LocalMember.Verdict, emit: (GossipEffect) -> Void
+    ) -> Bool {
+        switch verdict {
+        case .forged: return false
+        case .ignore: break
+        case .override(let incarnation, let address):
+            if let address { perform([.query(address)], emit: emit) }
+            announce(above: incarnation, emit: emit)
+        case .refute(let incarnation):
+            detector.wasSuspected()
+            announce(above: incarnation, emit: emit)
+        case .leave:
+            leave(emit: emit)
+        }
+        return true
+    }
+
+    mutating func enterCluster() {
+        local.enter(&table, identity: identity, at: context.now)
+        spread(.alive(local.alive))
+    }
+
+    mutating func announce(above incarnation: UInt64, emit: (GossipEffect) -> Void) {
+        let alive = local.announce(
+            above: incarnation, table: &table, identity: identity, emit: emit)
+        if let alive { spread(.alive(alive)) }
+    }
+
+    mutating func leave(emit: (GossipEffect) -> Void) {
+        guard
+            let leave = local.leave(table: &table, identity: identity, context: context, emit: emit)
+        else { return }
+        for member in table.drawOthers(LocalMember.directRecipientsMax, using: &context.random) {
+            send(.rumours([.leave(leave)]), to: member, via: .datagram, emit: emit)
+        }
+        spread(.leave(leave))
+    }
+}

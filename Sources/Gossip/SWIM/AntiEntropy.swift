@@ -1,0 +1,113 @@
+import Model
+
+/// Repairs what gossip has missed: decides when to exchange whole views, and when to look up one member.
+///
+/// Source: SWIM leaves this out; the exchange follows memberlist's push/pull.
+struct AntiEntropy: Sendable {
+    /// When the next periodic exchange is due.
+    private(set) var nextDeadline: Instant
+    /// Since when every fingerprint received has differed from this node's.
+    private var divergedSince: Instant?
+    /// How many periodic exchanges in a row were skipped; the first one after a start never is.
+    private var skippedCount = GossipConfiguration.exchangesSparedMax
+    /// Limits lookups of what a member has mentioned and not sent.
+    private var lookupLimit: RateLimit
+    /// When the next unknown sender may be looked up.
+    private var nextSenderLookup: Instant = .zero
+
+    /// The least time between two lookups of unknown senders.
+    private static let senderLookupInterval: Duration = .milliseconds(50)
+
+    init(context: NodeContext) {
+        nextDeadline = context.now + context.configuration.exchangeInterval
+        lookupLimit = RateLimit(
+            perSecond: GossipConfiguration.questionsPerSecondMax, at: context.now)
+    }
+
+    // MARK: Scheduling
+
+    /// Makes the first exchange due at once, if members were restored from disk.
+    mutating func didRestore(_ table: MemberTable, at now: Instant) {
+        if table.count > 0 { nextDeadline = now }
+    }
+
+    /// Counts the sponsor's view as an exchange; fingerprints show what it lacks.
+    mutating func didJoin(context: NodeContext) {
+        nextDeadline = context.now + context.configuration.exchangeInterval
+        skippedCount = 0
+    }
+
+    /// Puts the first exchange at a random point of its interval.
+    mutating func stagger(table: MemberTable, context: inout NodeContext) {
+        let interval = AntiEntropy.interval(table: table, context: context)
+        nextDeadline = context.now + context.random.duration(upTo: interval)
+    }
+
+    /// Moves an overdue exchange to `now`, after a wait that was no stall.
+    mutating func resume(at now: Instant) { nextDeadline = max(nextDeadline, now) }
+
+    // MARK: Whole views
+
+    /// A random member to exchange views with, if an exchange is due.
+    ///
+    /// While the fingerprints agree, most exchanges are skipped to save connections.
+    mutating func duePartner(table: MemberTable, context: inout NodeContext) -> NodeID? {
+        guard nextDeadline <= context.now else { return nil }
+        let interval = AntiEntropy.interval(table: table, context: context)
+        nextDeadline = context.now + interval * (0.75 + context.random.fraction() / 2)
+        if divergedSince == nil, skippedCount < GossipConfiguration.exchangesSparedMax {
+            skippedCount += 1
+            return nil
+        }
+        skippedCount = 0
+        return table.drawOther(using: &context.random)
+    }
+
+    /// Notes a fingerprint that equals this node's.
+    mutating func viewsAgreed() { divergedSince = nil }
+
+    /// Notes a fingerprint that differs; returns whether to exchange views with its sender.
+    ///
+    /// When all fingerprints differ for a probe interval, this node has missed something. Rumours that are
+    /// still spreading delay the exchange, but not forever.
+    mutating func viewsDiffered(
+        from sender: NodeID, isGossiping: Bool, table: MemberTable, context: NodeContext
+    ) -> Bool {
+        guard let since = divergedSince else {
+            divergedSince = context.now
+            return false
+        }
+        let delay = context.configuration.probeInterval * (isGossiping ? 4 : 1)
+        guard context.now - since >= delay, table.state(of: sender)?.isProbed == true else {
+            return false
+        }
+        divergedSince = context.now
+        return true
+    }
+
+    // MARK: Single members
+
+    /// Asks a member for a node's admission and alive message; `nil` over the rate limit.
+    mutating func lookUp(
+        _ node: NodeID, asking member: NodeID, source: PeerAddress?, at now: Instant
+    ) -> Outgoing? {
+        guard lookupLimit.admits(at: now) else { return nil }
+        return .toMember(.wantAdmission(node), member, via: .datagram, source: source)
+    }
+
+    /// Whether an unknown sender may be looked up; a flood of them causes few lookups.
+    mutating func admitsSenderLookup(at now: Instant) -> Bool {
+        guard now >= nextSenderLookup else { return false }
+        nextSenderLookup = now + AntiEntropy.senderLookupInterval
+        return true
+    }
+
+    /// The mean time between exchanges.
+    ///
+    /// A view grows with the members, former ones included. The interval grows with it, so that the cost
+    /// per node does not.
+    private static func interval(table: MemberTable, context: NodeContext) -> Duration {
+        let scale = max(1, Double(table.count) / Double(GossipConfiguration.smallMembersMax))
+        return context.configuration.exchangeInterval * scale
+    }
+}

@@ -1,0 +1,192 @@
+import Model
+
+/// Spreads rumours: piggybacked on probes, in gossip packets of their own, and by stream to recent joiners.
+///
+/// Source: SWIM §4.1; Lifeguard §IV.C.
+struct Disseminator: Sendable {
+    private var queue = RumourQueue()
+    private var newcomers = Newcomers()
+    /// When the next gossip packets go out, if rumours wait.
+    private var nextGossip: Instant = .distantFuture
+    /// The last member that sent an accusation which this node had refuted; the next packet to it carries
+    /// the refutation.
+    private var uninformed: NodeID?
+    /// What probes and acks carry for another part of the node.
+    private(set) var payload: [UInt8] = []
+
+    /// How many bytes of rumours fit a datagram, beside the head of a probe.
+    static let newsSizeBytesMax = GossipConfiguration.datagramPayloadSizeBytesMax - 32
+    /// More waiting rumours than this, which is what two packets hold, are a backlog.
+    private static let backlogCount = 10
+
+    // MARK: Queries
+
+    /// How many rumours wait.
+    var count: Int { queue.count }
+
+    var isEmpty: Bool { queue.isEmpty }
+
+    /// When `gossip` or `updateJoiners` next has work.
+    var nextDeadline: Instant? {
+        var next = newcomers.due
+        if !queue.isEmpty { next.bringForward(to: nextGossip) }
+        return next
+    }
+
+    // MARK: Input
+
+    /// Sets the piggyback payload; traps when it exceeds `GossipMessage.riderSizeBytesMax`.
+    mutating func setPayload(_ bytes: [UInt8]) {
+        precondition(
+            bytes.count <= GossipMessage.riderSizeBytesMax, "the piggyback payload is too long")
+        payload = bytes
+    }
+
+    /// Queues a rumour; it goes out soon, even without a probe to carry it.
+    mutating func spread(_ rumour: Rumour, context: NodeContext) {
+        let (now, interval) = (context.now, context.configuration.rumourInterval)
+        newcomers.keep(rumour, tellAt: now + interval / 6, atLatest: now + interval / 2)
+        queue.insert(rumour)
+        nextGossip = min(nextGossip, now + Disseminator.eagerInterval(context))
+    }
+
+    /// Queues an alive message that the table has taken, or the leave message that overrides it.
+    mutating func spread(
+        _ alive: AliveStatement, leave: LeaveStatement?, isNewMember: Bool, context: NodeContext
+    ) {
+        if let leave {
+            // A member that joined and left unseen is no news. Fingerprints show who else has missed it.
+            if !isNewMember { spread(.leave(leave), context: context) }
+            return
+        }
+        if isNewMember {
+            newcomers.came(alive.subject, until: Disseminator.newcomerEnd(context), at: context.now)
+        }
+        spread(.alive(alive), context: context)
+    }
+
+    /// Drops rumours that a sponsor has sent by stream: it also tells everybody whom gossip skips.
+    mutating func forget(_ rumours: [Rumour]) { queue.drop(rumours) }
+
+    /// Notes a member that has missed this node's refutation.
+    mutating func repeatRefutation(to member: NodeID?) { uninformed = member }
+
+    /// Starts to keep updates for a joiner to which this node has sent its whole view.
+    mutating func sponsor(_ joiner: NodeID, context: NodeContext) {
+        newcomers.welcome(joiner, until: Disseminator.newcomerEnd(context), at: context.now)
+    }
+
+    /// Drops what this node has queued from its sponsor's view: the others know it, or hear it elsewhere.
+    mutating func didJoin(at now: Instant) {
+        queue = RumourQueue()
+        newcomers = Newcomers()
+        nextGossip = now
+    }
+
+    /// Moves overdue gossip to `now`, after a wait that was no stall.
+    mutating func resume(at now: Instant) { nextGossip = max(nextGossip, now) }
+
+    // MARK: Output
+
+    /// What a probe or ack carries: rumours, and the payload if the rumours about the receiver leave room.
+    mutating func load(
+        for receiver: NodeID, own: AliveStatement, table: MemberTable, sessions: PeerSessions,
+        context: NodeContext
+    ) -> (rumours: [Rumour], payload: [UInt8]) {
+        let rumours = piggyback(
+            for: receiver, reservingBytes: payload.isEmpty ? 0 : payload.count + 1, own: own,
+            table: table, sessions: sessions, context: context)
+        let sizeBytes = rumours.reduce(0) { $0 + $1.encoded.count } + payload.count
+        return (rumours, sizeBytes < Disseminator.newsSizeBytesMax ? payload : [])
+    }
+
+    /// The rumours for one datagram: first those about the receiver, so that it can refute them (Lifeguard
+    /// §IV.C, buddy system), then those sent least often.
+    mutating func piggyback(
+        for receiver: NodeID, reservingBytes: Int = 0, own: AliveStatement, table: MemberTable,
+        sessions: PeerSessions, context: NodeContext
+    ) -> [Rumour] {
+        var rumours: [Rumour] = []
+        if let accusation = table[receiver]?.accusation { rumours.append(.suspect(accusation)) }
+        if sessions.isOutdated(receiver, in: table), let alive = table[receiver]?.alive {
+            // So that it can override its earlier alive message, or notice a duplicate.
+            rumours.append(.alive(alive))
+        }
+        if uninformed == receiver {
+            uninformed = nil
+            rumours.append(.alive(own))
+        }
+        let room = rumours.reduce(Disseminator.newsSizeBytesMax - reservingBytes) {
+            $0 - $1.encoded.count
+        }
+        let limit = Disseminator.retransmitLimit(table.livingCount, context.configuration)
+        return rumours + queue.take(sizeBytesMax: room, tellingsMax: limit)
+    }
+
+    /// Sends waiting rumours to a few members, if that is due.
+    mutating func gossip(
+        own: AliveStatement, table: MemberTable, sessions: PeerSessions, context: inout NodeContext
+    ) -> [Outgoing] {
+        guard nextGossip <= context.now else { return [] }
+        let targets = drawTargets(table: table, context: &context)
+        var messages: [Outgoing] = []
+        for target in targets where !queue.isEmpty {
+            let rumours = piggyback(
+                for: target, own: own, table: table, sessions: sessions, context: context)
+            messages.append(.toMember(.rumours(rumours), target, via: .datagram))
+        }
+        if queue.isEmpty || targets.isEmpty {
+            nextGossip = .distantFuture
+        } else if queue.untoldCount > 0 || queue.count > Disseminator.backlogCount {
+            // A backlog, as when many nodes join at once, is sent at the faster rate, too.
+            nextGossip = context.now + Disseminator.eagerInterval(context)
+        } else {
+            nextGossip = context.now + context.configuration.rumourInterval
+        }
+        return messages
+    }
+
+    /// Sends this node's recent joiners what has happened since their last update, if that is due.
+    mutating func updateJoiners(at now: Instant) -> [Outgoing] {
+        guard let due = newcomers.due, due <= now else { return [] }
+        return newcomers.takeNews(at: now).flatMap { joiner, rumours in
+            ViewPages.split(rumours.map { [$0] }).map {
+                .toMember(.rumours($0), joiner, via: .stream)
+            }
+        }
+    }
+
+    // MARK: Helpers
+
+    /// A few members that no sponsor keeps up to date.
+    private mutating func drawTargets(table: MemberTable, context: inout NodeContext) -> [NodeID] {
+        let (fanout, now) = (context.configuration.rumourFanout, context.now)
+        guard newcomers.areHosted(at: now) else {
+            return table.drawOthers(fanout, using: &context.random)
+        }
+        let targets = table.drawOthers(
+            fanout, using: &context.random, skippedMax: GossipConfiguration.newcomersMax
+        ) { newcomers.hasHost($0, at: now) }
+        // Every member gets the rumours from a sponsor.
+        if targets.isEmpty { queue = RumourQueue() }
+        return targets
+    }
+
+    /// How long a new rumour waits, so that several changes can share a packet.
+    private static func eagerInterval(_ context: NodeContext) -> Duration {
+        context.configuration.rumourInterval / 8
+    }
+
+    /// Until when the sponsor of a node that joins at this moment keeps it up to date.
+    private static func newcomerEnd(_ context: NodeContext) -> Instant {
+        context.now + context.configuration.rumourInterval * 20
+    }
+
+    /// How often each rumour is sent.
+    private static func retransmitLimit(
+        _ livingCount: Int, _ configuration: GossipConfiguration
+    ) -> Int {
+        let limit = configuration.retransmitFactor * Logarithm.scale(livingCount + 1).rounded(.up)
+        return max(Int(limit), configuration.retransmitMin)
+    }
+}

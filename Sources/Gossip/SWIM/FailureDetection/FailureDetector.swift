@@ -1,0 +1,325 @@
+import Model
+
+/// Decides whom to probe and when, and hands each outcome to `SuspicionRules`.
+///
+/// It knows nothing of packets: `Membership` sends its pings, and reports acks, nacks and accusations.
+///
+/// Source: SWIM §3.1 and §4.3; Lifeguard §IV.A.
+struct FailureDetector: Sendable {
+    /// What `Membership` does next; actions are performed in order.
+    enum Action {
+        /// Send the ping of this probe.
+        case ping(Probe, via: Channel)
+        /// Ask a helper to ping the probe's target.
+        case askForHelp(Probe, helper: NodeID)
+        /// Gossip an accusation.
+        case spread(SuspectStatement)
+        /// Exchange views with a member that was dead: both sides have missed updates.
+        case exchangeViews(NodeID)
+    }
+
+    /// The probes in flight, and the suspects that wait for one.
+    private(set) var probes = Probes()
+    /// The members left in this round; the last one is next.
+    private var round: [NodeID] = []
+    private var health: LocalHealth
+    /// For how long this process was stalled since it last handled a deadline.
+    private var stall: Duration = .zero
+    private var nextRoundProbe: Instant
+    /// From when waiting suspects are probed.
+    private var nextSuspectProbe: Instant
+    private var nextReconnection: Instant
+
+    init(context: NodeContext) {
+        health = LocalHealth(scoreMax: context.configuration.healthMax)
+        nextRoundProbe = context.now + context.configuration.probeInterval
+        nextSuspectProbe = context.now
+        nextReconnection = context.now + context.configuration.reconnectInterval
+    }
+
+    // MARK: Queries
+
+    /// When a probe, a suspicion or a reconnection is next due.
+    func nextDeadline(table: MemberTable) -> Instant? {
+        var next: Instant? = min(nextRoundProbe, nextReconnection)
+        if !probes.waiting.isEmpty, probes.hasRoom { next.bringForward(to: nextSuspectProbe) }
+        next.bringForward(to: probes.nextDue)
+        next.bringForward(to: SuspicionRules.nextExpiry(in: table))
+        return next
+    }
+
+    /// Whether `probeNext` is due.
+    func isRoundProbeDue(at now: Instant) -> Bool { nextRoundProbe <= now }
+
+    /// Whether `reconnect` is due.
+    func isReconnectionDue(at now: Instant) -> Bool { nextReconnection <= now }
+
+    /// Whether a probe with this number awaits an ack from this member.
+    func awaitsAck(_ number: UInt64, from node: NodeID) -> Bool { probes[number]?.target == node }
+
+    // MARK: Starting
+
+    /// Fills the table with the other members on disk.
+    ///
+    /// A disk proves neither life nor death, so each is a suspect until it answers, and all are probed at
+    /// once.
+    mutating func restore(
+        _ rows: MembershipRows, into table: inout MemberTable, identity: Identity,
+        context: inout NodeContext
+    ) {
+        let leaves = Dictionary(rows.leaves.map { ($0.subject, $0) }) { first, _ in first }
+        let stayingCount = rows.members.count { alive in
+            leaves[alive.subject].map { $0.incarnation < alive.incarnation } ?? true
+        }
+        for alive in rows.members where alive.subject != identity.id {
+            if identity.isEvicted(alive.subject) {
+                table.placeEvicted(alive, at: context.now)
+                continue
+            }
+            guard identity.key(of: alive.subject) != nil,
+                let metadata = try? NodeMetadata(decoding: alive.metadata)
+            else { continue }
+            var member = Member(
+                alive: alive, metadata: metadata, state: .suspect, stateSince: context.now,
+                leave: leaves[alive.subject])
+            if member.hasLeft {
+                member.state = .left
+            } else {
+                member.leave = nil
+                member.suspicion = SuspicionRules.suspicion(
+                    by: context.id, among: stayingCount, context: context)
+                probes.enqueue(member.id)
+            }
+            let previous = table.state(of: member.id)
+            table.place(member)
+            addToRound(member.id, previous: previous, table: table, context: &context)
+        }
+    }
+
+    /// Puts the first probe and the first reconnection at random points of their intervals.
+    mutating func stagger(context: inout NodeContext) {
+        let (now, configuration) = (context.now, context.configuration)
+        nextRoundProbe = now + context.random.duration(upTo: configuration.probeInterval)
+        nextReconnection = now + context.random.duration(upTo: configuration.reconnectInterval)
+    }
+
+    /// Moves overdue work to `now`, after a wait that was no stall.
+    mutating func resume(at now: Instant) {
+        nextRoundProbe = max(nextRoundProbe, now)
+        nextSuspectProbe = now
+        nextReconnection = max(nextReconnection, now)
+    }
+
+    // MARK: Choosing targets
+
+    /// Gives a member that is new, or back, a random place in the current round (SWIM §4.3).
+    mutating func addToRound(
+        _ node: NodeID, previous: MembershipState?, table: MemberTable, context: inout NodeContext
+    ) {
+        guard table.state(of: node)?.isProbed == true, previous?.isProbed != true,
+            previous == nil || !round.contains(node)
+        else { return }
+        round.insert(node, at: Int(context.random.next() % UInt64(round.count + 1)))
+    }
+
+    /// Starts a probe of the next member of the round.
+    mutating func probeNext(table: MemberTable, context: inout NodeContext) -> Probe? {
+        nextRoundProbe = context.now + context.configuration.probeInterval * health.stretch
+        for _ in 0..<2 {
+            while let next = round.popLast() {
+                guard table.state(of: next)?.isProbed == true, !probes.isProbing(next) else {
+                    continue
+                }
+                return begin(next, .round, context: &context)
+            }
+            round = table.others(where: \.isProbed).shuffled(using: &context.random)
+        }
+        return nil
+    }
+
+    /// Probes as many waiting suspects as there is room for, if that is due.
+    mutating func probeSuspects(table: MemberTable, context: inout NodeContext) -> [Action] {
+        guard nextSuspectProbe <= context.now else { return [] }
+        var actions: [Action] = []
+        while probes.hasRoom, let next = probes.dequeue() {
+            guard let member = table[next], member.state.isProbed, !probes.isProbing(next),
+                member.state == .suspect || !member.doubters.isEmpty
+            else { continue }
+            actions.append(.ping(begin(next, .suspicion, context: &context), via: .datagram))
+        }
+        return actions
+    }
+
+    /// Probes a member out of turn because a stream with it has ended; this is not in SWIM.
+    ///
+    /// The kernel closes a dead daemon's streams long before its turn may come. But anybody on the path can
+    /// end a stream, so this is a reason to probe and not to suspect.
+    mutating func streamEnded(
+        with node: NodeID, table: MemberTable, context: inout NodeContext
+    ) -> [Action] {
+        // Under packet loss or CPU shortage, probes would open streams that end and start more probes.
+        guard table.suspects.isEmpty, health.stretch == 1 else { return [] }
+        guard node != context.id, table.state(of: node) == .alive, probes.hasRoom,
+            !probes.isProbing(node)
+        else { return [] }
+        return [.ping(begin(node, .streamEnd, context: &context), via: .datagram)]
+    }
+
+    /// Starts a probe of one dead member; this never ends, so partitions heal by themselves.
+    mutating func reconnect(
+        table: MemberTable, context: inout NodeContext
+    ) -> (probe: Probe, channel: Channel)? {
+        let (now, interval) = (context.now, context.configuration.reconnectInterval)
+        nextReconnection = now + interval * (0.75 + context.random.fraction() / 2)
+        var dead = table.dead.filter { !probes.isProbing($0) }
+        if context.mutation.isOn(.stopsReconnecting) {
+            dead = dead.filter { now - (table[$0]?.stateSince ?? now) < .seconds(86_400) }
+        }
+        guard let target = dead.randomElement(using: &context.random) else { return nil }
+        // Sometimes by stream, for networks that pass nothing else.
+        let channel: Channel = context.random.next() % 4 == 0 ? .stream : .datagram
+        return (begin(target, .reconnection, context: &context), channel)
+    }
+
+    // MARK: Outcomes
+
+    /// Advances a probe that is due: asks for help, repeats the ping, or fails it.
+    mutating func timeOut(
+        _ probe: Probe, table: inout MemberTable, sessions: PeerSessions, identity: Identity,
+        context: inout NodeContext, emit: (GossipEffect) -> Void
+    ) -> [Action] {
+        guard probe.reason != .reconnection else {
+            probes.end(probe.number)
+            return []
+        }
+        if !probe.hasAskedForHelp, probe.helpAt <= context.now {
+            let helpers = drawHelpers(
+                probe.target, table: table, sessions: sessions, context: &context)
+            probes.askedForHelp(probe.number, helpers: helpers)
+            // By stream, too, in case only datagrams are lost.
+            return helpers.map { .askForHelp(probe, helper: $0) } + [.ping(probe, via: .stream)]
+        }
+        guard probe.endsAt <= context.now else {
+            // An unhealthy node waits long for acks. A ping sent while its link was down is lost, and
+            // it should not take the whole wait to notice that the link is back.
+            probes.repeated(probe.number, next: context.now + context.configuration.probeInterval)
+            return [.ping(probe, via: .datagram)]
+        }
+        guard let failed = probes.end(probe.number) else { return [] }
+        health.probeFailed(nacksExpected: failed.nacksExpected, nacks: failed.nacks)
+        let actions = suspect(
+            failed.target, table: &table, identity: identity, context: context, emit: emit)
+        return actions + probeSuspects(table: table, context: &context)
+    }
+
+    /// Suspects a member that has failed a probe, and probes it again: the failure may have been chance.
+    mutating func suspect(
+        _ node: NodeID, table: inout MemberTable, identity: Identity, context: NodeContext,
+        emit: (GossipEffect) -> Void
+    ) -> [Action] {
+        guard let member = table[node], member.state.isProbed else { return [] }
+        let accusation = SuspicionRules.probeFailed(
+            member, table: &table, identity: identity, context: context, emit: emit)
+        probes.enqueue(node)
+        return accusation.map { [.spread($0)] } ?? []
+    }
+
+    /// Ends a probe with an ack that its target has signed, by whichever route it came.
+    mutating func acknowledged(
+        _ number: UInt64, by node: NodeID, table: inout MemberTable, context: inout NodeContext,
+        emit: (GossipEffect) -> Void
+    ) -> [Action] {
+        guard awaitsAck(number, from: node), let probe = probes.end(number) else { return [] }
+        if probe.reason != .reconnection { health.improve() }
+        guard SuspicionRules.probeAnswered(by: node, table: &table, context: context, emit: emit)
+        else { return probeSuspects(table: table, context: &context) }
+        addToRound(node, previous: .dead, table: table, context: &context)
+        return [.exchangeViews(node)] + probeSuspects(table: table, context: &context)
+    }
+
+    /// Counts a helper's report that it has had no ack either.
+    mutating func nacked(_ number: UInt64, by helper: NodeID) { probes.nacked(number, by: helper) }
+
+    /// Applies an accusation of another member, and schedules a probe if it is new.
+    mutating func accused(
+        _ accusation: SuspectStatement, table: inout MemberTable, identity: Identity,
+        context: inout NodeContext, emit: (GossipEffect) -> Void
+    ) -> SuspicionRules.Verdict {
+        let verdict = SuspicionRules.accused(
+            accusation, table: &table, identity: identity, context: context, emit: emit)
+        guard verdict == .doubted || verdict == .suspected else { return verdict }
+        if probes.waiting.isEmpty {
+            // A random delay, so that not all nodes probe the suspect at the same moment.
+            let delayMax = context.configuration.probeInterval / 2
+            nextSuspectProbe = context.now + context.random.duration(upTo: delayMax)
+        }
+        probes.enqueue(accusation.subject)
+        return verdict
+    }
+
+    // MARK: Local health
+
+    /// Notes that others suspect this node, which is a sign that it is slow.
+    mutating func wasSuspected() { health.wasSuspected() }
+
+    /// Whether a delay is long enough to count as a stall of this process.
+    ///
+    /// A node that is always late gives others more time already, through its health score. If it counted
+    /// that as a stall, too, it would never declare anybody dead.
+    func isStall(_ delay: Duration, context: NodeContext) -> Bool {
+        delay > context.configuration.probeTimeout * health.stretch
+    }
+
+    /// Records by how much an event came after the work that was due.
+    mutating func noteDelay(_ delay: Duration, context: NodeContext) {
+        if isStall(delay, context: context) { stall += delay }
+    }
+
+    /// Blames no member for what did not arrive during a stall; returns whether there was one.
+    mutating func forgiveStall(table: inout MemberTable, context: NodeContext) -> Bool {
+        guard stall > .zero else { return false }
+        let duration = stall
+        stall = .zero
+        health.stoodStill(forIntervals: duration / context.configuration.probeInterval)
+        probes.abandon()
+        for node in table.suspects.sorted() {
+            table.annotate(node) { $0.suspicion?.standstill += duration }
+            probes.enqueue(node)
+        }
+        return true
+    }
+
+    // MARK: Helpers
+
+    private mutating func begin(
+        _ target: NodeID, _ reason: Probe.Reason, context: inout NodeContext
+    ) -> Probe {
+        let (now, configuration) = (context.now, context.configuration)
+        let stretch = reason == .reconnection ? 1 : health.stretch
+        let probe = Probe(
+            target: target, number: context.random.next(), reason: reason,
+            helpAt: now + configuration.probeTimeout * stretch,
+            endsAt: now + configuration.probeInterval * stretch,
+            repeatsAt: now + configuration.probeInterval)
+        probes.begin(probe)
+        return probe
+    }
+
+    /// Draws helpers from the members heard from last.
+    ///
+    /// A member beyond a partition is no help, and its silence would say nothing about this node's health.
+    private func drawHelpers(
+        _ target: NodeID, table: MemberTable, sessions: PeerSessions, context: inout NodeContext
+    ) -> [NodeID] {
+        let count = context.configuration.indirectCount
+        var candidates = sessions.recentlyHeard.filter {
+            $0 != target && table.state(of: $0) == .alive
+        }
+        if !table.isLarge || candidates.count < 2 * count {
+            candidates = table.others { $0 == .alive }.filter { $0 != target }
+                .map { (node: $0, heard: sessions[$0]?.lastHeard ?? .zero) }
+                .sorted { ($0.heard, $0.node) > ($1.heard, $1.node) }.map(\.node)
+        }
+        return Array(candidates.prefix(2 * count).shuffled(using: &context.random).prefix(count))
+    }
+}

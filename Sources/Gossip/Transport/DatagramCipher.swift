@@ -1,0 +1,74 @@
+import Model
+
+/// Encrypts datagrams between members (AEAD); streams have TLS instead.
+///
+/// Each pair of members derives a shared key from their node keys alone. The nonce is sender, boot ID and
+/// counter, which never repeat.
+///
+/// Only the signature around the ciphertext proves the sender: a thief of a node's key could encrypt for
+/// that node in any member's name. There is no forward secrecy: the thief can also decrypt recordings of
+/// that node's earlier datagrams.
+///
+/// Source: RFC 7748 (X25519); draft-irtf-cfrg-xchacha-03 (XChaCha20-Poly1305).
+struct DatagramCipher: Sendable {
+    private let scheme: any SignatureScheme
+    /// The key for which those below were computed.
+    private var own: PublicKey?
+    /// What is shared with each of the others, by their keys.
+    private var keys: [PublicKey: [UInt8]] = [:]
+
+    /// How many bytes encryption adds.
+    static let overheadSizeBytes = 16
+    /// How many keys are kept; the others are computed when they are wanted.
+    static let keysMax = 4_096
+
+    init(scheme: any SignatureScheme) {
+        self.scheme = scheme
+    }
+
+    /// How many keys are kept now.
+    var keyCount: Int { keys.count }
+
+    /// Encrypts a payload for a member; `nil` when `other` is not a valid key.
+    mutating func encrypt(
+        _ payload: [UInt8], by own: NodeKey, for other: PublicKey, boot: BootID, counter: UInt64
+    ) -> [UInt8]? {
+        sharedKey(own, other).map {
+            scheme.encrypt(payload, key: $0, nonce: DatagramCipher.nonce(own.id, boot, counter))
+        }
+    }
+
+    /// Decrypts a member's payload; `nil` unless it was encrypted between these two keys.
+    mutating func decrypt(_ envelope: Envelope, of other: PublicKey, for own: NodeKey) -> [UInt8]? {
+        let nonce = DatagramCipher.nonce(envelope.sender, envelope.boot, envelope.counter)
+        return sharedKey(own, other).flatMap {
+            scheme.decrypt(envelope.payload, key: $0, nonce: nonce)
+        }
+    }
+
+    private mutating func sharedKey(_ own: NodeKey, _ other: PublicKey) -> [UInt8]? {
+        if self.own != own.publicKey {
+            self.own = own.publicKey
+            keys = [:]
+        }
+        if let known = keys[other] { return known }
+        guard let secret = own.secret(with: other) else { return nil }
+        var label = ByteWriter(reservingBytes: 128)
+        label.raw("magpie-datagram-1".utf8)
+        label.raw(secret)
+        min(own.publicKey, other).encode(into: &label)
+        max(own.publicKey, other).encode(into: &label)
+        let key = Hash.blake2b(label.bytes)
+        if keys.count >= DatagramCipher.keysMax { keys = [:] }
+        keys[other] = key
+        return key
+    }
+
+    private static func nonce(_ sender: NodeID, _ boot: BootID, _ counter: UInt64) -> [UInt8] {
+        var nonce = ByteWriter(reservingBytes: 24)
+        nonce.fixed64(sender.value.high)
+        boot.encode(into: &nonce)
+        nonce.fixed64(counter)
+        return nonce.bytes
+    }
+}

@@ -1,0 +1,44 @@
+import Model
+
+/// A datagram or stream frame as it arrived; nothing in it is verified.
+struct Packet: Sendable {
+    var bytes: [UInt8]
+    var source: PeerAddress
+    var channel: Channel
+}
+
+/// A packet that a member's current key has signed for this node.
+///
+/// It may still be a replay from an earlier process instance: `PeerSessions` decides that.
+struct AuthenticPacket {
+    let raw: Packet
+    let sender: NodeID
+    /// The sender's process instance.
+    let boot: BootID
+    let counter: UInt64
+    let message: GossipMessage
+
+    var source: PeerAddress { raw.source }
+    var channel: Channel { raw.channel }
+
+    /// This packet as proof that its instance runs; counters up to `floor` stay untrusted, and at most all
+    /// those before its own.
+    func proof(above floor: UInt64, at now: Instant) -> PeerSession.Proof {
+        PeerSession.Proof(
+            at: now, floor: min(floor, counter - 1), counter: counter, source: source,
+            channel: channel)
+    }
+}
+
+/// A message that a component wants sent, and how its receiver is found.
+enum Outgoing {
+    /// To a member, wherever it is known to be; by stream if it does not fit a datagram.
+    ///
+    /// `source` is where the request came from that it answers. Nothing is sent to an evicted member, nor
+    /// while this node is stopped or checks for a duplicate at startup.
+    case toMember(GossipMessage, NodeID, via: Channel, source: PeerAddress? = nil)
+    /// To the holder of a member's key at this address.
+    case toAddress(GossipMessage, NodeID, at: PeerAddress, via: Channel)
+    /// By stream to whatever key answers at this address, signed for this receiver and cluster.
+    case toAnyKey(GossipMessage, NodeID, at: PeerAddress, cluster: ClusterID)
+}

@@ -1,0 +1,339 @@
+import Model
+
+/// Replay protection: tracks which process instance of each peer is running, and which packets it has sent.
+///
+/// A boot ID that is new here must answer a challenge first. So a packet recorded from an earlier instance,
+/// or before this node started, has no effect. No clocks of two nodes are compared.
+struct PeerSessions: Sendable {
+    /// A process instance of a peer.
+    struct Instance {
+        var boot: BootID
+        var address: PeerAddress
+    }
+
+    /// What an authentic packet means for its sender's session.
+    enum Verdict {
+        /// It comes from the believed instance: record it and handle its message.
+        case current
+        /// It challenges this process: answer at this address.
+        case challenged(nonce: UInt64, PeerAddress)
+        /// It answers this node's challenge to a new instance.
+        case proven(PeerSession.Proof)
+        /// A replaced instance has answered a challenge that was sent after its successor was believed.
+        ///
+        /// It is running and was there first, so it takes its place again. The successor is a duplicate, or
+        /// an earlier instance whose proof came late; it is named if it has another address.
+        case revived(PeerSession.Proof, successor: Instance?)
+        /// It comes from a new instance that has not answered a challenge.
+        case unproven
+        /// It is not handled; send this challenge, if any.
+        case ignored(Outgoing?)
+    }
+
+    private var sessions: [NodeID: PeerSession] = [:]
+    /// The peers last heard from directly, the latest first.
+    private(set) var recentlyHeard: [NodeID] = []
+
+    /// The length of `recentlyHeard`: a few times the number of helpers of a probe.
+    private static let recentlyHeardMax = 16
+    /// The size of a challenge: its kind, its nonce and a boot ID.
+    private static let challengeSizeBytes = 17
+    /// A nonce is issued for one such period, and accepted for one more.
+    private static let noncePeriod: Duration = .seconds(4)
+
+    // MARK: Queries
+
+    subscript(node: NodeID) -> PeerSession? { sessions[node] }
+
+    /// The peers that have a session, sorted.
+    var peers: [NodeID] { sessions.keys.sorted() }
+
+    /// Whether the table's entry is not from the believed instance: the peer has restarted or is duplicated.
+    func isOutdated(_ node: NodeID, in table: MemberTable) -> Bool {
+        guard let boot = sessions[node]?.boot else { return table.state(of: node) == nil }
+        return table.boot(of: node) != boot
+    }
+
+    /// Where to send to a member.
+    ///
+    /// Until the believed instance has announced its address, a datagram goes to `source`, from which it
+    /// has asked, or else to the address from which it has answered its challenge.
+    func address(
+        of node: NodeID, via channel: Channel, source: PeerAddress?, table: MemberTable
+    ) -> PeerAddress? {
+        guard channel == .datagram, isOutdated(node, in: table) else {
+            return table.address(of: node)
+        }
+        return source ?? sessions[node]?.source ?? table.address(of: node)
+    }
+
+    /// The instance that a new one would replace: known directly, or else from its alive message.
+    func knownInstance(of node: NodeID, table: MemberTable, context: NodeContext) -> Instance? {
+        guard !context.mutation.isOn(.believesNewest), table.state(of: node) != .left else {
+            return nil
+        }
+        let announced = table.boot(of: node)
+        guard let boot = sessions[node]?.boot ?? announced,
+            let address = announced == boot ? table.address(of: node) : sessions[node]?.source
+        else { return nil }
+        return Instance(boot: boot, address: address)
+    }
+
+    // MARK: Incoming packets
+
+    /// Whether a packet is worth verifying: it is not a known replay.
+    mutating func isFresh(_ envelope: Envelope, via channel: Channel, at now: Instant) -> Bool {
+        sessions[envelope.sender]?.admits(envelope.boot, envelope.counter, via: channel, at: now)
+            ?? true
+    }
+
+    /// Relates a peer's packet to the instances that are known of it.
+    mutating func classify(
+        _ packet: AuthenticPacket, table: MemberTable, key: NodeKey, context: NodeContext,
+        emit: (GossipEffect) -> Void
+    ) -> Verdict {
+        let isCurrent = sessions[packet.sender]?.boot == packet.boot
+        if case .challenge(let nonce, let boot) = packet.message {
+            // Any instance gets an answer, which is no larger than the challenge. Otherwise two nodes that
+            // each believe a copy of the other would wait for each other forever.
+            if isCurrent { sessions[packet.sender]?.take(packet.counter, via: packet.channel) }
+            guard boot == context.boot, let address = replyAddress(for: packet, table: table) else {
+                return .ignored(nil)
+            }
+            return .challenged(nonce: nonce, address)
+        }
+        if sessions[packet.sender]?.isRetired(packet.boot) == true {
+            return classifyRetired(packet, key: key, context: context, emit: emit)
+        }
+        if isCurrent { return .current }
+        return proof(in: packet, key: key, context: context).map(Verdict.proven) ?? .unproven
+    }
+
+    /// Records a packet of the believed instance; a repeat of it is a replay.
+    mutating func record(_ packet: AuthenticPacket, at now: Instant) {
+        sessions[packet.sender, default: PeerSession()].take(packet.counter, via: packet.channel)
+        heard(from: packet.sender, at: now)
+    }
+
+    /// Records a signed datagram that could not be decrypted, so that a repeat is not answered; returns
+    /// whether to show the sender this node's key.
+    mutating func recordUndecryptable(_ envelope: Envelope, context: NodeContext) -> Bool {
+        if sessions[envelope.sender]?.boot == envelope.boot {
+            sessions[envelope.sender]?.take(envelope.counter, via: .datagram)
+        }
+        return envelope.sender != context.id
+            && sessions[envelope.sender, default: PeerSession()].admitsQuestion(at: context.now)
+    }
+
+    /// Records the first packet of a live member, if it comes from the instance and address in the table;
+    /// returns whether it does.
+    mutating func recordGreeting(_ packet: AuthenticPacket, table: MemberTable) -> Bool {
+        let node = packet.sender
+        return packet.channel == .datagram && table.state(of: node) == .alive
+            && table.boot(of: node) == packet.boot && table.address(of: node) == packet.source
+            && sessions[node, default: PeerSession()].takeGreeting(packet.boot, packet.counter)
+    }
+
+    /// Whether a member's request for the whole view is within its rate limit.
+    mutating func admitsViewRequest(from node: NodeID, at now: Instant) -> Bool {
+        sessions[node]?.admitsView(at: now) == true
+    }
+
+    /// Whether a member's request for one admission is within its rate limit.
+    mutating func admitsLookup(from node: NodeID, at now: Instant) -> Bool {
+        sessions[node]?.admitsQuestion(at: now) == true
+    }
+
+    // MARK: Changing the believed instance
+
+    /// Believes the sponsor whose reply has repeated this node's join nonce.
+    mutating func acceptSponsor(_ envelope: Envelope, at now: Instant) {
+        var session = PeerSession()
+        _ = session.settle(envelope.boot, above: envelope.counter)
+        session.settledAt = now
+        sessions[envelope.sender] = session
+    }
+
+    /// Believes an instance; returns its packets that were held until then.
+    mutating func accept(
+        _ boot: BootID, of node: NodeID, _ proof: PeerSession.Proof, table: MemberTable,
+        context: NodeContext
+    ) -> [Packet] {
+        let replaced = knownInstance(of: node, table: table, context: context)?.address
+        var session = sessions[node] ?? PeerSession()
+        let held = session.settle(boot, above: proof.floor, inPlaceOf: replaced)
+        session.take(proof.counter, via: .datagram)
+        session.take(proof.counter, via: .stream)
+        session.settledAt = context.now
+        session.source = proof.channel == .datagram ? proof.source : nil
+        sessions[node] = session
+        heard(from: node, at: context.now)
+        return held
+    }
+
+    /// Keeps the proof of an instance that must wait for an inquiry.
+    mutating func keep(_ proof: PeerSession.Proof, of boot: BootID, _ node: NodeID) {
+        sessions[node, default: PeerSession()].prove(boot, proof)
+    }
+
+    /// Records the original's answer to an inquiry, and forgets the unproven instances.
+    mutating func confirm(_ packet: AuthenticPacket, at now: Instant) {
+        sessions[packet.sender]?.take(packet.counter, via: packet.channel)
+        heard(from: packet.sender, at: now)
+        sessions[packet.sender]?.vouch(at: now)
+    }
+
+    /// Remembers the believed instance's address before another alive message replaces this one.
+    mutating func keepAddress(in alive: AliveStatement) {
+        let node = alive.subject
+        guard sessions[node]?.source == nil, sessions[node]?.boot == alive.boot else { return }
+        sessions[node]?.source = alive.address
+    }
+
+    /// Forgets an evicted node.
+    mutating func remove(_ node: NodeID) { sessions[node] = nil }
+
+    // MARK: Challenges
+
+    /// Holds an unproven instance's packet if there is room, and makes a challenge if one is due.
+    mutating func hold(
+        _ packet: AuthenticPacket, table: MemberTable, key: NodeKey, context: NodeContext
+    ) -> (challenge: Outgoing?, isHeld: Bool) {
+        sessions[packet.sender, default: PeerSession()].expect(packet.boot, at: context.now)
+        var outgoing: Outgoing?
+        if isLargeEnoughToChallenge(packet), isChallengeDue(for: packet, at: context.now),
+            let address = replyAddress(for: packet, table: table)
+        {
+            outgoing = challenge(
+                packet.boot, of: packet.sender, at: address, via: packet.channel, key: key,
+                context: context)
+        }
+        return (outgoing, sessions[packet.sender]?.hold(packet.raw, of: packet.boot) == true)
+    }
+
+    /// Whether the packet's instance may be challenged again; if so, it counts as challenged.
+    mutating func isChallengeDue(for packet: AuthenticPacket, at now: Instant) -> Bool {
+        sessions[packet.sender, default: PeerSession()]
+            .asks(packet.boot, via: packet.channel, at: now)
+    }
+
+    /// Challenges a replaced instance, within the rate limit that its packets have.
+    mutating func challengeRetired(
+        _ boot: BootID, of node: NodeID, at address: PeerAddress, key: NodeKey, context: NodeContext
+    ) -> Outgoing? {
+        guard sessions[node]?.admitsFormer(at: context.now) == true else { return nil }
+        return challenge(boot, of: node, at: address, via: .datagram, key: key, context: context)
+    }
+
+    /// Looks for a dead member at one of its earlier addresses.
+    ///
+    /// The instance believed last may have been a copy, and the original may know only a copy of this node.
+    mutating func challengeEarlierAddress(
+        of node: NodeID, table: MemberTable, key: NodeKey, context: inout NodeContext
+    ) -> Outgoing? {
+        let known = table.address(of: node)
+        let elsewhere = sessions[node]?.retired.filter { $0.address != nil && $0.address != known }
+        guard let former = elsewhere?.randomElement(using: &context.random),
+            let address = former.address
+        else { return nil }
+        return challengeRetired(former.boot, of: node, at: address, key: key, context: context)
+    }
+
+    /// The nonce of a challenge to an instance.
+    ///
+    /// It is derived and not stored, so a flood of replays cannot push out the challenge that the running
+    /// instance is about to answer. It changes whenever another instance is believed, so an answer proves
+    /// that its sender runs beside that one. It differs by channel, because a challenge by stream goes only
+    /// to the known address.
+    func nonce(
+        for node: NodeID, _ boot: BootID, via channel: Channel, periodsAgo: Int64 = 0, key: NodeKey,
+        context: NodeContext
+    ) -> UInt64 {
+        var label = ByteWriter()
+        label.raw("challenge".utf8)
+        context.boot.encode(into: &label)
+        node.encode(into: &label)
+        boot.encode(into: &label)
+        label.signed(context.now.nanoseconds / PeerSessions.noncePeriod.nanoseconds - periodsAgo)
+        label.signed((sessions[node]?.settledAt ?? .zero).nanoseconds)
+        label.byte(channel.rawValue)
+        return key.derive(label.bytes).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
+    }
+
+    /// Whether this process has issued this nonce in this period or the one before.
+    func isRecentNonce(
+        _ number: UInt64, for node: NodeID, _ boot: BootID, via channel: Channel, key: NodeKey,
+        context: NodeContext
+    ) -> Bool {
+        [0, 1].contains {
+            number
+                == nonce(for: node, boot, via: channel, periodsAgo: $0, key: key, context: context)
+        }
+    }
+
+    // MARK: Helpers
+
+    /// A packet of a replaced instance is a replay, unless that instance is still running.
+    private func classifyRetired(
+        _ packet: AuthenticPacket, key: NodeKey, context: NodeContext, emit: (GossipEffect) -> Void
+    ) -> Verdict {
+        if packet.channel == .datagram, let proof = proof(in: packet, key: key, context: context) {
+            guard let boot = sessions[packet.sender]?.boot,
+                let address = sessions[packet.sender]?.source, address != packet.source
+            else { return .revived(proof, successor: nil) }
+            return .revived(proof, successor: Instance(boot: boot, address: address))
+        }
+        emit(.dropped(reason: "former boot"))
+        guard packet.channel == .datagram, isLargeEnoughToChallenge(packet) else {
+            return .ignored(nil)
+        }
+        return .ignored(
+            challenge(
+                packet.boot, of: packet.sender, at: packet.source, via: .datagram, key: key,
+                context: context))
+    }
+
+    /// The proof in a packet that answers a recent challenge.
+    private func proof(
+        in packet: AuthenticPacket, key: NodeKey, context: NodeContext
+    ) -> PeerSession.Proof? {
+        guard case .challengeAnswer(let nonce, let floor) = packet.message,
+            isRecentNonce(
+                nonce, for: packet.sender, packet.boot, via: packet.channel, key: key,
+                context: context)
+        else { return nil }
+        return packet.proof(above: floor, at: context.now)
+    }
+
+    private func challenge(
+        _ boot: BootID, of node: NodeID, at address: PeerAddress, via channel: Channel,
+        key: NodeKey,
+        context: NodeContext
+    ) -> Outgoing {
+        let nonce = nonce(for: node, boot, via: channel, key: key, context: context)
+        return .toAddress(.challenge(number: nonce, boot: boot), node, at: address, via: channel)
+    }
+
+    /// A challenge is never larger than the packet that causes it, so this node cannot amplify a flood.
+    ///
+    /// The sender of a smaller packet is challenged when it sends a larger one.
+    private func isLargeEnoughToChallenge(_ packet: AuthenticPacket) -> Bool {
+        packet.raw.bytes.count
+            >= PeerSessions.challengeSizeBytes + Envelope.overheadSizeBytes(via: packet.channel)
+    }
+
+    private func replyAddress(for packet: AuthenticPacket, table: MemberTable) -> PeerAddress? {
+        packet.channel == .datagram ? packet.source : table.address(of: packet.sender)
+    }
+
+    private mutating func heard(from node: NodeID, at now: Instant) {
+        sessions[node]?.lastHeard = now
+        guard recentlyHeard.first != node else { return }
+        if let place = recentlyHeard.firstIndex(of: node) {
+            recentlyHeard.remove(at: place)
+        } else if recentlyHeard.count >= PeerSessions.recentlyHeardMax {
+            recentlyHeard.removeLast()
+        }
+        recentlyHeard.insert(node, at: 0)
+    }
+}

@@ -1,0 +1,23 @@
+import Model
+
+@testable import Gossip
+
+/// Short names for the components' queries that many tests use.
+extension Membership {
+    var boot: BootID { context.boot }
+    var own: AliveStatement { local.alive }
+    var ring: KeyRing? { identity.ring }
+
+    /// Acts as if this node's probe of a member had failed.
+    mutating func failProbe(of node: NodeID) {
+        let actions = detector.suspect(node, table: &table, identity: identity, context: context) {
+            _ in
+        }
+        perform(actions) { _ in }
+    }
+
+    /// The reminders that a probe without rumours would carry.
+    mutating func drawReminders() -> [Rumour] {
+        SuspicionRules.drawReminders(table: table, context: &context)
+    }
+}
