@@ -1,5 +1,5 @@
-package import Model
-package import Raft
+import Model
+import Raft
 
 /// Reads the lock's messages for people: nothing is verified, and nothing is decided by it.
 package enum LockInspection {
@@ -65,31 +65,4 @@ package enum LockInspection {
     }
 
     private static func short(_ node: NodeID) -> String { String(node.description.prefix(4)) }
-}
-
-extension LockNode {
-    /// The last entry of the log that this node knows to be committed, 0 when it has no log.
-    package var commitIndex: UInt64 { engine.commitIndex }
-
-    /// The committed entries behind `index` that this node still has, in order.
-    package func committedEntries(after index: UInt64) -> [RaftEngine.CommittedEntry] {
-        engine.committedEntries(after: index)
-    }
-
-    /// Every set of which a majority is needed for a decision, as far as this node knows: two while
-    /// a change of voters is under way.
-    package var voterSets: [[NodeID]] {
-        let members = engine.members
-        guard members.everyone.contains(id) else { return [] }
-        return [members.voters, members.outgoingVoters].filter { !$0.isEmpty }
-    }
-}
-
-extension LockNode {
-    /// How many writes wait for the disk; a node with as many as that is silent, and adds one row of
-    /// each kind at most.
-    package var unwrittenCount: Int { unwritten.count }
-
-    /// The most that there are of them.
-    package static var unwrittenCountMax: Int { unwrittenMax + LockConfiguration.operationsMax }
 }

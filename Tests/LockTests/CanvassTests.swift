@@ -71,7 +71,7 @@ import Testing
             if case .mayRecover = message { nil } else { message }
         }
         bench.step(last, .recover(LockRecovery()))
-        bench.run(for: bench.configuration.requestTimeout * (LockCanvass.roundsMax + 1))
+        bench.run(for: bench.configuration.requestTimeout * (QuorumRecovery.roundsMax + 1))
         #expect(bench.record.hindrances == [last: .silent(LockBench.id(4))])
         #expect(bench.record.generations.isEmpty)
         bench.filter = nil

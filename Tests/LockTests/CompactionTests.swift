@@ -65,7 +65,7 @@ import Testing
     func `who has heard of more collected tasks than it remembers asks again`(excess: Int) {
         let bench = LockBench(seed: 62)
         bench.found(1)
-        let births = (1...LockNode.uncollectedMax + excess).map {
+        let births = (1...CollectionBacklog.countMax + excess).map {
             BirthDot(origin: BootID(99), sequence: UInt64($0))
         }
         func isCollected(_ birth: BirthDot?) -> Bool {
@@ -73,9 +73,9 @@ import Testing
         }
         bench.step(1, .collected(births))
         // So many go into the log at once, four times a second.
-        let rounds = LockNode.uncollectedMax / LockOperation.dotsMax
+        let rounds = CollectionBacklog.countMax / LockOperation.dotsMax
         bench.run(for: .milliseconds(300) * rounds)
-        #expect(isCollected(births[LockNode.uncollectedMax - 1]))
+        #expect(isCollected(births[CollectionBacklog.countMax - 1]))
         #expect(bench.record.collectedAsked == excess)
         bench.step(1, .collected(births))
         bench.run(for: .seconds(1))

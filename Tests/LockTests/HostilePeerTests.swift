@@ -159,14 +159,14 @@ import Testing
             bench.run(for: .seconds(1))
         }
         let node = try #require(machine.node)
-        #expect(node.unwritten.count < 64)
+        #expect(node.unwrittenCount < 64)
         // One that is being tried, and one that has come since.
-        #expect(node.unwritten.count(where: \.isSessionRow) <= 2)
+        #expect(node.writes.count(ofRow: LockSessionRow.key) <= 2)
         // As a voter it was of no use, and so has been replaced; it can't take note of that itself.
         let leader = try #require(bench.machines[leader(of: bench)]?.node)
         #expect(!leader.voters.contains(LockBench.id(number)))
         machine.refusesWrites = false
-        #expect(bench.run(atMost: .seconds(5)) { machine.node?.unwritten.isEmpty == true })
+        #expect(bench.run(atMost: .seconds(5)) { machine.node?.unwrittenCount == 0 })
         #expect(bench.record.lapses == 0)
         #expect(bench.record.violations.isEmpty)
     }
@@ -187,7 +187,7 @@ import Testing
             return bench.machines.values.contains { $0.node?.isLeader == true && $0.number != old }
         }
         #expect(isReplaced)
-        #expect(machine.node?.unwritten.count ?? .max <= LockNode.unwrittenMax + 8)
+        #expect(machine.node?.unwrittenCount ?? .max <= LockWriteQueue.pendingMax + 8)
         machine.refusesWrites = false
         bench.run(for: .seconds(5))
         #expect(bench.machines.values.count { $0.node?.isLeader == true } == 1)
@@ -206,7 +206,7 @@ import Testing
                 mark: FencingToken(generation: 1, index: 1_000), signer: LockBench.id(signer),
                 signature: signature)
             bench.step(4, .received(LockMessage.floor(lie).encoded, from: LockBench.id(5)))
-            #expect((bench.machines[4]?.node?.floor == lie) == isBelieved)
+            #expect((bench.machines[4]?.node?.rollback.watermark == lie) == isBelieved)
         }
     }
 
@@ -223,19 +223,21 @@ import Testing
         bench.crash(2)
         bench.isolate(2)
         bench.start(2)
-        func laterLeaders() -> [NodeID]? { bench.machines[2]?.node?.laterLeaders }
+        func laterLeaders() -> [NodeID]? {
+            bench.machines[2]?.node.map { $0.rollback.laterLeaders(view: $0.view) }
+        }
         bench.step(2, .received(floor(by: 5), from: LockBench.id(5)))
         #expect(laterLeaders() == [])
         bench.step(2, .received(floor(by: 6, [8]), from: LockBench.id(5)))
         bench.step(2, .received(floor(by: 9), from: LockBench.id(5)))
         #expect(laterLeaders() == [])
-        #expect(bench.machines[2]?.node?.relayedSigners == [LockBench.id(6)])
+        #expect(bench.machines[2]?.node?.rollback.relayedSigners == [LockBench.id(6)])
         bench.step(2, .received(floor(by: 5), from: LockBench.id(4)))
         #expect(laterLeaders() == [LockBench.id(5)])
         // After a lease nobody's word counts but the voters'.
         bench.run(for: .seconds(6))
         #expect(laterLeaders() == [])
-        #expect(bench.machines[2]?.node?.relayedSigners == [])
+        #expect(bench.machines[2]?.node?.rollback.relayedSigners == [])
     }
 
     @Test func `a floor of another generation, or a lower one, changes nothing`() {
@@ -243,7 +245,7 @@ import Testing
         bench.found(4)
         bench.acquire(4, [1])
         bench.run(for: .seconds(2))
-        let known = bench.machines[4]?.node?.floor
+        let known = bench.machines[4]?.node?.rollback.watermark
         #expect(known != nil)
         for mark in [FencingToken(generation: 2, index: 1_000), .init(generation: 1, index: 1)] {
             let other = LockFloor(
@@ -251,11 +253,11 @@ import Testing
             bench.step(4, .received(LockMessage.floor(other).encoded, from: LockBench.id(2)))
             bench.step(4, .floorChecked(other))
         }
-        #expect(bench.machines[4]?.node?.floor == known)
+        #expect(bench.machines[4]?.node?.rollback.watermark == known)
         // It outlives the daemon.
         bench.crash(4, survivors: .max)
         bench.start(4)
-        #expect(bench.machines[4]?.node?.floor == known)
+        #expect(bench.machines[4]?.node?.rollback.watermark == known)
     }
 
     @Test func `a signature is as long as its bound, and not a byte longer`() throws {
@@ -278,7 +280,7 @@ import Testing
         for number in 1...3 { bench.crash(number, survivors: .max) }
         bench.run(for: .seconds(1))
         for number in 1...3 { bench.start(number) }
-        let quiet = bench.configuration.requestTimeout * LockNode.quietRequests
+        let quiet = bench.configuration.requestTimeout * RollbackGuard.pollTimeouts
         bench.run(for: quiet * 0.9)
         #expect(leader(of: bench) == 0)
         #expect(bench.run(atMost: .seconds(4)) { leader(of: bench) != 0 })
@@ -288,7 +290,7 @@ import Testing
     @Test func `who starts calls on the voters that it knows, and writes to all others`() throws {
         let bench = LockBench(seed: 8)
         bench.found(5)
-        let members = try #require(bench.machines[1]?.node?.members)
+        let members = try #require(bench.machines[1]?.node?.members.all)
         let number = try #require(
             (2...5).first { bench.machines[1]?.node?.voters.contains(LockBench.id($0)) == true })
         bench.crash(number, survivors: .max)
@@ -299,7 +301,7 @@ import Testing
             restored: try #require(bench.machines[number]?.disk.image), isFounder: false,
             hasLostLog: false, seed: 1, at: .zero)
         var calls: [NodeID: Channel] = [:]
-        node.handle(.members(Array(members.values)), at: .zero) { effect in
+        node.handle(.members(members), at: .zero) { effect in
             guard case .send(let bytes, let peer, let channel) = effect,
                 (try? LockMessage(decoding: bytes)) == .askFloor
             else { return }
@@ -314,12 +316,12 @@ import Testing
     func `who has a key that nobody knew has nobody to ask`(isNewborn: Bool) throws {
         let bench = LockBench(seed: 8)
         bench.found(3)
-        let members = try #require(bench.machines[1]?.node?.members)
+        let members = try #require(bench.machines[1]?.node?.members.all)
         var node = try LockNode(
             id: LockBench.id(9), bootID: BootID(99), configuration: bench.configuration,
             restored: DurableImage(), isFounder: false, isNewborn: isNewborn, seed: 1, at: .zero)
         var asked = 0
-        node.handle(.members(Array(members.values)), at: .zero) { effect in
+        node.handle(.members(members), at: .zero) { effect in
             if case .send = effect { asked += 1 }
         }
         #expect(asked == (isNewborn ? 0 : 3))
@@ -371,7 +373,7 @@ import Testing
         let node = try #require(bench.machines[leader(of: bench)]?.node)
         #expect(!node.engine.members.isVoter(LockBench.id(away)))
         // It hears how far the log is, but gets none of it.
-        bench.step(away, .floorChecked(try #require(node.floor)))
+        bench.step(away, .floorChecked(try #require(node.rollback.watermark)))
         #expect(bench.machines[away]?.node?.isBehind == true)
         bench.heal()
         #expect(bench.run(atMost: .seconds(6)) { bench.machines[away]?.node?.mayAcquire == true })

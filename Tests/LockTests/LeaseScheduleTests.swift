@@ -197,7 +197,7 @@ import Testing
                         round: round, rest: rest)))
         }
         let isProposed = bench.run(atMost: .seconds(8)) {
-            bench.machines[leader]?.node?.leadership?.expiring.contains(session) == true
+            bench.machines[leader]?.node?.leadership?.leases.isExpiring(session) == true
         }
         try #require(isProposed)
         #expect(bench.record.gone.isEmpty)

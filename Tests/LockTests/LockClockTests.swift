@@ -14,7 +14,7 @@ import Testing
 
     private func clock(of number: Int, in bench: LockBench) throws -> UInt64 {
         let machine = try #require(bench.machines[number])
-        return try #require(machine.node?.lockTime(at: machine.local(bench.now)))
+        return try #require(machine.node?.log.clock(at: machine.local(bench.now)))
     }
 
     @Test func `it runs as fast as its leader's, however many entries are under way`() throws {
@@ -47,7 +47,7 @@ import Testing
         #expect(bench.machines[leader]?.running[LockClockTests.task] != nil)
         let machine = try #require(bench.machines[next])
         let known = try #require(machine.node?.engine.commitIndex)
-        machine.node?.clockSample = machine.local(bench.now) - .seconds(3_600)
+        machine.node?.log.resetClock(at: machine.local(bench.now) - .seconds(3_600))
         bench.filter = { wire, message in
             guard case .raft(var raft) = message else { return message }
             switch raft.content {
@@ -91,11 +91,13 @@ import Testing
         let last = try #require(bench.machines[holder]?.session)
         // It was promised when leases were longer.
         let until = leader.local(bench.now) + .seconds(60)
-        leader.node?.leadership?.expiries[last] = until
+        let before = try #require(leader.node?.table)
+        leader.node?.leadership?.leases.promise(last, until: until, table: before)
         bench.openSession(holder)
         bench.run(for: .seconds(1))
         let session = try #require(bench.machines[holder]?.session)
         #expect(session != last)
-        #expect(leader.node?.expiry(of: session) == until)
+        let node = try #require(leader.node)
+        #expect(node.leadership?.leases.expiry(of: session, in: node.table) == until)
     }
 }

@@ -54,7 +54,7 @@ import Testing
         for number in 1...3 { bench.crash(number, survivors: .max) }
         bench.filter = nil
         for number in 1...3 { bench.start(number) }
-        let quiet = bench.configuration.requestTimeout * LockNode.quietRequests
+        let quiet = bench.configuration.requestTimeout * RollbackGuard.pollTimeouts
         #expect(bench.run(atMost: quiet + .milliseconds(100)) { leader(of: bench) == old })
         #expect(bench.record.behind.isEmpty)
         #expect(bench.record.violations.isEmpty)
@@ -97,7 +97,7 @@ import Testing
         bench.isolate(2)
         bench.start(2)
         tell(2, LogEndTests.far, by: 1, in: bench)
-        bench.run(for: bench.configuration.requestTimeout * (LockNode.quietRequests + 1))
+        bench.run(for: bench.configuration.requestTimeout * (RollbackGuard.pollTimeouts + 1))
         #expect(bench.machines[2]?.node?.isOutdone == true)
         let later = LockMessage.ofGeneration(2, .redirect(leader: LockBench.id(3))).encoded
         bench.step(2, .received(later, from: LockBench.id(3)))
@@ -118,7 +118,7 @@ import Testing
             return nil
         }
         for number in 1...2 { bench.start(number) }
-        let quiet = bench.configuration.requestTimeout * LockNode.quietRequests
+        let quiet = bench.configuration.requestTimeout * RollbackGuard.pollTimeouts
         bench.run(for: quiet + .milliseconds(100))
         #expect(!grants.isEmpty)
         if isTold { tell(1, LogEndTests.far, by: 3, in: bench) }

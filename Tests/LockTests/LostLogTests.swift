@@ -80,8 +80,8 @@ import Testing
         #expect(
             bench.run(atMost: .seconds(60)) { bench.machines[1]?.node?.mayAcquire == true })
         let generation = try #require(bench.machines[1]?.node?.generation)
-        #expect(generation >= 4 + LockNode.forswornStep)
-        #expect(generation < 4 + LockNode.forswornStep + LockNode.generationSpread)
+        #expect(generation >= 4 + ForcedGeneration.lostLogStep)
+        #expect(generation < 4 + ForcedGeneration.lostLogStep + ForcedGeneration.spread)
         #expect(bench.machines[1]?.node?.isForsworn == false)
         bench.crash(1)
         bench.start(1)

@@ -69,7 +69,7 @@ import Testing
 
     @Test func `claims stay with the machine on which they were made`() throws {
         let (bench, recovery) = try disaster()
-        let machine = bench.machines[4]?.node?.machine
+        let machine = bench.machines[4]?.node?.identity.machine
         bench.step(2, .recover(recovery))
         #expect(bench.run(atMost: .seconds(5)) { leader(of: bench) == 2 })
         guard case .held(let claim)? = entry(4, in: bench) else {
@@ -234,13 +234,13 @@ import Testing
         bench.isolate(2)
         bench.start(2)
         // First its own leader has time to speak.
-        bench.run(for: bench.configuration.requestTimeout * (LockNode.quietRequests + 1))
+        bench.run(for: bench.configuration.requestTimeout * (RollbackGuard.pollTimeouts + 1))
         func generation(after told: UInt32) -> UInt32? {
             let message = LockMessage.ofGeneration(told, .redirect(leader: LockBench.id(3)))
             bench.step(2, .received(message.encoded, from: LockBench.id(3)))
             return bench.machines[2]?.node?.generation
         }
-        let furthest = 1 + LockNode.generationStepMax
+        let furthest = 1 + GenerationGate.stepMax
         #expect(generation(after: .max) == 1)
         #expect(generation(after: furthest + 1) == 1)
         #expect(generation(after: furthest) == furthest)
@@ -248,7 +248,7 @@ import Testing
         #expect(generation(after: furthest + 1) == furthest)
         bench.run(for: bench.configuration.requestTimeout)
         #expect(generation(after: furthest + 1) == furthest + 1)
-        bench.machines[2]?.node?.generation = .max
+        bench.machines[2]?.node?.log.enter(generation: .max, isForcedHere: false)
         #expect(hindrance(2, in: bench) == .noGenerationLeft)
     }
 
@@ -279,10 +279,10 @@ import Testing
         bench.lostLogs = [1, 2]
         for voter in [1, 2] { bench.start(voter) }
         // Its lease was good for a moment.
-        bench.run(for: LockNode.idleVoterPatience)
+        bench.run(for: QuorumRecovery.idleVoterTimeout)
         #expect(hindrance(3, in: bench) == .voters(inReach: 3, of: 3))
         #expect(hindrance(1, in: bench) == .lostLog)
-        let mayBegin = bench.run(atMost: LockNode.idleVoterPatience) {
+        let mayBegin = bench.run(atMost: QuorumRecovery.idleVoterTimeout) {
             hindrance(3, in: bench) == nil
         }
         #expect(mayBegin)
@@ -300,11 +300,11 @@ import Testing
         for number in 1...3 { bench.crash(number, isReboot: true) }
         for number in 1...3 { bench.start(number) }
         let isTold = bench.run(atMost: .seconds(1)) {
-            bench.machines[3]?.node?.idleVoters.count == 2
+            bench.machines[3]?.node?.recovery.idleVoterCount == 2
         }
         try #require(isTold)
         bench.filter = { wire, message in wire.from == 3 || wire.to == 3 ? nil : message }
-        bench.run(for: LockNode.idleVoterPatience + .seconds(1))
+        bench.run(for: QuorumRecovery.idleVoterTimeout + .seconds(1))
         #expect([1, 2].contains(leader(of: bench)))
         #expect(hindrance(3, in: bench) == .voters(inReach: 3, of: 3))
     }
@@ -320,7 +320,7 @@ import Testing
         }
         bench.crash(leader(of: bench))
         for number in 1...3 { bench.start(number) }
-        bench.run(for: LockNode.idleVoterPatience * 2)
+        bench.run(for: QuorumRecovery.idleVoterTimeout * 2)
         #expect(leader(of: bench) == 0)
         for number in 1...3 {
             #expect(hindrance(number, in: bench) == .voters(inReach: 3, of: 3))

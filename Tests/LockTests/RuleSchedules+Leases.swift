@@ -50,7 +50,7 @@ extension RuleSchedules {
         bench.isolate(4)
         bench.filter = { withoutEntries($1) }
         let isProposed = bench.run(atMost: .seconds(8)) {
-            bench.machines[leader]?.node?.leadership?.expiring.contains(session) == true
+            bench.machines[leader]?.node?.leadership?.leases.isExpiring(session) == true
         }
         guard isProposed else { return ["no expiry is proposed"] }
         bench.heal()
@@ -73,8 +73,8 @@ extension RuleSchedules {
         guard let machine = bench.machines[4] else { return ["no machine"] }
         // The leader knows of an old renewal only; the next one is about to be sent.
         let isDue = bench.run(atMost: .seconds(3)) {
-            let due = machine.node?.renewal.due ?? .distantFuture
-            return machine.node?.renewal.isAwaited == false
+            let due = machine.node?.client.renewals.due ?? .distantFuture
+            return machine.node?.client.renewals.isAwaited == false
                 && due - machine.local(bench.now) < .milliseconds(70)
         }
         let opening = openingOfClone(in: bench)
@@ -300,7 +300,7 @@ extension RuleSchedules {
             return ["no session"]
         }
         let lie = LockMessage.renewed(
-            session, number: node.renewal.lastNumber,
+            session, number: node.client.renewals.lastNumber,
             leaseLength: LockConfiguration.leaseLengthMax, voters: [LockBench.id(5)])
         bench.step(4, .received(lie.encoded, from: LockBench.id(5)))
         bench.run(for: .seconds(8))

@@ -286,9 +286,9 @@ import Testing
         bench.acquire(2, [1])
         bench.acquire(2, Array(2...3))
         cancel(LockConfiguration.queueMax - 2, in: bench, on: 2)
-        #expect(bench.machines[2]?.node?.client.queue.count == LockConfiguration.queueMax)
+        #expect(bench.machines[2]?.node?.client.requests.waitingCount == LockConfiguration.queueMax)
         cancel(1, in: bench, on: 2)
-        #expect(bench.machines[2]?.node?.client.queue.count == LockConfiguration.queueMax)
+        #expect(bench.machines[2]?.node?.client.requests.waitingCount == LockConfiguration.queueMax)
         bench.acquire(2, [4])
         #expect(bench.record.denials == [.notBefore(bench.configuration.requestTimeout)])
     }
@@ -327,7 +327,7 @@ import Testing
         bench.isolate(4)
         var asked = 0
         bench.acquire(4, [1])
-        var last = try #require(bench.machines[4]?.node?.client.inflight?.asked.last)
+        var last = try #require(bench.machines[4]?.node?.client.requests.recipients.last)
         bench.heal()
         bench.filter = { wire, message in
             guard case .request = message, wire.from == 4 else { return nil }
@@ -335,11 +335,11 @@ import Testing
             last = LockBench.id(wire.to)
             return nil
         }
-        for count in 1...LockClient.redirectsMax + 1 {
+        for count in 1...RequestQueue.redirectsMax + 1 {
             let next = LockBench.id(1 + LockBench.number(last) % 3)
             let other = LockMessage.redirect(leader: next).encoded
             bench.step(4, .received(other, from: last))
-            #expect(asked == min(count, LockClient.redirectsMax))
+            #expect(asked == min(count, RequestQueue.redirectsMax))
         }
     }
 
@@ -356,7 +356,7 @@ import Testing
     /// Whom a newcomer to a cluster of three asks for a session, when nobody answers.
     private func asked(with guide: NodeID, times: Int) throws -> [NodeID] {
         let bench = bench(3)
-        let members = try #require(bench.machines[1]?.node?.members)
+        let members = try #require(bench.machines[1]?.node?.members.all)
         var node = try LockNode(
             id: LockBench.id(9), bootID: BootID(99), configuration: bench.configuration,
             restored: DurableImage(), isFounder: false, isNewborn: true, seed: 1, at: .zero)
@@ -366,7 +366,7 @@ import Testing
                 if case .send(_, let peer, _) = effect { asked.append(peer) }
             }
         }
-        step(.members(Array(members.values)), at: .zero)
+        step(.members(members), at: .zero)
         step(.openSession(keeping: [], guide: guide), at: .zero)
         for _ in 1..<times {
             step(.deadlineReached, at: try #require(node.nextDeadline))

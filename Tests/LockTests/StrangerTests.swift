@@ -77,7 +77,7 @@ import Testing
         bench.isolate(number)
         bench.run(for: .seconds(8))
         let before = term(of: number, in: bench)
-        let furthest = before + LockNode.termStepMax
+        let furthest = before + QuorumView.termStepMax
         for (told, expected) in [
             (RaftEngine.termMax, before), (furthest + 1, before), (furthest, furthest),
         ] {
@@ -92,11 +92,11 @@ import Testing
         bench.found(5)
         let machine = try #require(bench.machines[4])
         let isAnswered = bench.run(atMost: .seconds(3)) {
-            machine.node?.renewal.isAwaited == false
+            machine.node?.client.renewals.isAwaited == false
         }
         try #require(isAnswered)
         say(RaftMessage(term: 9, .voteReply(isGranted: false)), by: 5, to: 4, in: bench)
         let soon = machine.local(bench.now) + bench.configuration.requestTimeout
-        #expect(try #require(machine.node?.renewal.due) <= soon)
+        #expect(try #require(machine.node?.client.renewals.due) <= soon)
     }
 }

@@ -1,12 +1,12 @@
 import Model
 
-/// Says on disk that this node has lost what it had promised as a voter, and has no vote any more.
+/// Marks on disk a node that has lost its promises as a voter and must never vote again.
 ///
-/// It has none in later generations either: which one the promises belonged to is lost with them.
-enum LockForswornRow {
+/// This also holds in later generations: the node no longer knows which one the promises were for.
+enum PermanentNonVoterRow {
     static let key: [UInt8] = [9]
 
-    /// What is left of the log goes, and this comes in its place.
+    /// Deletes what is left of the log and writes the mark in its place.
     static var writes: [DurableWrite] {
         [
             .deleteRange(.raftState, from: [], to: nil),

@@ -1,0 +1,359 @@
+import Model
+import Raft
+
+/// The holder's side of the lock: this node's session, its lease and its claims.
+///
+/// The client decides what to ask for and what an answer means. `LockNode` finds the leader and
+/// carries the messages.
+///
+/// Source: Gray and Cheriton, "Leases" (SOSP 1989); `Docs/Internals/Safety.md`, "The holder".
+struct LeaseClient: Sendable {
+    /// What the caller must do after an answer.
+    enum FollowUp: Sendable {
+        case none
+        /// Send the next request: the client has asked for a session again.
+        case sendRequest
+        /// Renew the new session, then report the claims that were made on another machine.
+        case renew(claimsElsewhere: Int)
+    }
+
+    /// What the caller must do when it wants to renew.
+    enum RenewalCheck: Sendable {
+        /// There is no session to renew.
+        case skip
+        /// Send a renewal. If the last one timed out, doubt the leader first.
+        case send(SessionID, hasTimedOut: Bool)
+    }
+
+    /// A session that was requested and is not open yet.
+    private struct Opening: Sendable {
+        let session: SessionID
+        let kept: [ContainerID]
+    }
+
+    private let identity: LockIdentity
+    private let configuration: LockConfiguration
+    /// The requests to the leader, which `LockNode` sends and retries.
+    var requests: RequestQueue
+    private(set) var renewals = RenewalTracker()
+    /// The session and the end of its lease; `nil` when nothing lease-bound may run.
+    private(set) var session: LockSession?
+    /// Whether another machine has this node's identity.
+    ///
+    /// The client then lets its lease run out.
+    private(set) var isHalted = false
+    /// The node's latest session, as far as it knows.
+    private var lastSession: SessionID?
+    private var opening: Opening?
+    private var leaseLength: Duration
+    /// The claims of the session, as far as this node was told.
+    private var claims: Set<ContainerID> = []
+    /// Whether nothing on disk says yet which machine the disk is on.
+    private var needsMachineMark = false
+
+    /// Restores the session if its lease is still valid on this machine and in this boot.
+    init(
+        identity: LockIdentity, configuration: LockConfiguration, restored: DurableImage,
+        hasLostLog: Bool, at now: Instant
+    ) throws(CodecError) {
+        self.identity = identity
+        self.configuration = configuration
+        requests = RequestQueue(identity: identity, timeout: configuration.requestTimeout)
+        leaseLength = configuration.leaseLength
+        guard let row = restored.value(of: LockSessionRow.key, in: .session) else {
+            needsMachineMark = identity.machine != .unknown && !hasLostLog
+            return
+        }
+        let stored = try LockSessionRow(decoding: row)
+        lastSession = stored.id == .none ? nil : stored.id
+        let isHere = stored.machine == identity.machine || stored.machine == .unknown
+        if identity.machineBoot.isStill(stored.machineBoot), isHere, stored.leaseUntil > now {
+            session = LockSession(id: stored.id, leaseUntil: stored.leaseUntil)
+        }
+    }
+
+    // MARK: Session
+
+    /// Queues the request for a new session.
+    ///
+    /// Returns `false` if halted or one is already requested.
+    mutating func openSession(
+        keeping kept: [(TaskID, FencingToken)], using random: inout SeededGenerator
+    ) -> Bool {
+        guard opening == nil, !isHalted else { return false }
+        let claims = kept.prefix(LockOperation.keptMax).map { ContainerID(task: $0, token: $1) }
+        requestSession(keeping: claims, using: &random)
+        return true
+    }
+
+    /// Ends the session for good, whatever the leader still thinks of it.
+    mutating func lapse(writes: inout LockWriteQueue, emit: (LockEffect) -> Void) {
+        guard let lapsed = session.take() else { return }
+        claims = []
+        renewals.stop(forgettingUnanswered: !configuration.mutation.isOn(.revivesLapsed))
+        store(LockSession(id: lapsed.id, leaseUntil: .zero), writes: &writes, emit: emit)
+        for task in requests.removeAcquires() { emit(.denied(task, .noSession)) }
+        emit(.sessionLapsed(lapsed.id))
+    }
+
+    /// The leader does not know this session as live.
+    ///
+    /// It lapses if it is the current one.
+    mutating func sessionRefused(
+        _ id: SessionID, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
+    ) {
+        if session?.id == id { lapse(writes: &writes, emit: emit) }
+    }
+
+    /// Stops renewing, and opens no further session.
+    mutating func halt() { isHalted = true }
+
+    /// A new generation of the lock knows no earlier session.
+    ///
+    /// Queued requests carry over.
+    mutating func enterNewGeneration() { lastSession = nil }
+
+    /// Returns, once, the row that ties a disk without a session to this machine.
+    mutating func takeMachineMark() -> [DurableWrite] {
+        guard needsMachineMark else { return [] }
+        needsMachineMark = false
+        let row = row(for: LockSession(id: .none, leaseUntil: .zero))
+        return [.put(.session, key: LockSessionRow.key, value: row)]
+    }
+
+    // MARK: Claims
+
+    /// Queues requests for tasks, or denies them.
+    ///
+    /// Returns `false` if there is no usable session.
+    mutating func acquire(_ tasks: [AcquireRequest], emit: (LockEffect) -> Void) -> Bool {
+        precondition(tasks.count <= LockConfiguration.operationsMax, "a batch is too large")
+        guard let session = usableSession else {
+            for request in tasks { emit(.denied(request.task, .noSession)) }
+            return false
+        }
+        for request in tasks where !requests.append(.acquire(request, session.id)) {
+            emit(.denied(request.task, .notBefore(configuration.requestTimeout)))
+        }
+        return true
+    }
+
+    /// Handles the leader's answer to one operation.
+    mutating func receive(
+        _ answer: RequestQueue.Answer, writes: inout LockWriteQueue,
+        using random: inout SeededGenerator, at now: Instant, emit: (LockEffect) -> Void
+    ) -> FollowUp {
+        switch answer.operation {
+        case .openSession(let id, _, _, _):
+            return opened(id, answer, writes: &writes, using: &random, at: now, emit: emit)
+        case .acquire(let request, let id):
+            acquired(request.task, for: id, answer, at: now, emit: emit)
+            if answer.result == .noSession { sessionRefused(id, writes: &writes, emit: emit) }
+        case .release(let claim, _, _):
+            if case .closed(let outcome, let token) = answer.result {
+                emit(.closed(claim.task, token, outcome))
+            }
+            released(claim, emit: emit)
+        case .close(let task, let token, _, _):
+            if case .closed(let outcome, let first) = answer.result {
+                emit(.closed(task, first, outcome))
+            } else if answer.result == .collected {
+                emit(.denied(task, .collected))
+            }
+            if let token { released(ContainerID(task: task, token: token), emit: emit) }
+        case .forget(let node):
+            emit(.forgotten(node, isRefused: answer.result == .alive))
+        case .amend(let change):
+            emit(.amendmentAnswered(change, LockAmendmentAnswer(answer.result)))
+        case .collect, .setLeaseLength, .settleLeaseLength, .expireSession, .endRecovery:
+            break
+        }
+        return .none
+    }
+
+    // MARK: Renewals
+
+    /// Decides whether to renew.
+    ///
+    /// Call `beginRenewal` next if so.
+    mutating func checkRenewal(at now: Instant) -> RenewalCheck {
+        guard let session = usableSession else {
+            renewals.pause()
+            return .skip
+        }
+        return .send(session.id, hasTimedOut: renewals.checkTimeout(at: now))
+    }
+
+    /// Records a renewal that goes to `recipient`, or to nobody if no node is reachable.
+    mutating func beginRenewal(to recipient: NodeID?, at now: Instant) -> RenewalTracker.Attempt {
+        renewals.begin(
+            to: recipient, batchDelay: batchDelay, timeout: configuration.requestTimeout,
+            interval: renewalInterval, at: now)
+    }
+
+    /// Returns whether the unanswered renewal should be sent again after a redirect.
+    mutating func renewalFollowsRedirect() -> Bool { renewals.followRedirect() }
+
+    /// Renews early to learn the current voters from the leader's answer.
+    ///
+    /// A member that lies can trigger this at most once per request timeout.
+    mutating func renewSoon(at now: Instant) {
+        guard let leaseStart else { return }
+        renewals.expedite(to: max(leaseStart + configuration.requestTimeout, now))
+    }
+
+    /// Extends the lease after the leader has confirmed a renewal.
+    mutating func renewed(
+        _ id: SessionID, number: UInt64, length: Duration, writes: inout LockWriteQueue,
+        at now: Instant, emit: (LockEffect) -> Void
+    ) {
+        var current = session
+        if configuration.mutation.isOn(.revivesLapsed), current == nil, lastSession == id {
+            current = LockSession(id: id, leaseUntil: .zero)
+        }
+        guard let current, current.id == id, let sentAt = renewals.finish(number) else { return }
+        leaseLength = length
+        renewals.scheduleNext(at: sentAt + renewalInterval)
+        // The holder counts from the sending. The leader counts from a later moment.
+        let start = configuration.mutation.isOn(.countsFromAnswer) ? now : sentAt
+        let extended = LockSession(id: id, leaseUntil: start + trustedLength)
+        guard extended.leaseUntil > current.leaseUntil else { return }
+        session = extended
+        store(extended, writes: &writes, emit: emit)
+        emit(.leaseExtended(id, until: extended.leaseUntil))
+    }
+
+    // MARK: Queries
+
+    /// The session, unless the node is halted or has asked to replace it.
+    var usableSession: LockSession? { opening == nil && !isHalted ? session : nil }
+
+    var hasClaims: Bool { !claims.isEmpty }
+
+    /// The earliest of the lease's end, the next renewal and the next retry.
+    var nextDeadline: Instant? {
+        var next = session?.leaseUntil
+        next.bringForward(to: renewals.due)
+        next.bringForward(to: requests.resendDue)
+        next.bringForward(to: requests.postponedUntil)
+        return next
+    }
+
+    // MARK: Helpers
+
+    private mutating func requestSession(
+        keeping kept: [ContainerID], using random: inout SeededGenerator
+    ) {
+        var id = SessionID(random.next())
+        while id == .none { id = SessionID(random.next()) }
+        opening = Opening(session: id, kept: kept)
+        requests.prepend(.openSession(id, keeping: kept, after: lastSession, on: identity.machine))
+    }
+
+    private mutating func opened(
+        _ id: SessionID, _ answer: RequestQueue.Answer, writes: inout LockWriteQueue,
+        using random: inout SeededGenerator, at now: Instant, emit: (LockEffect) -> Void
+    ) -> FollowUp {
+        guard let requested = opening, requested.session == id else { return .none }
+        opening = nil
+        guard !isHalted else { return .none }
+        guard case .opened(let kept, let length, let elsewhere) = answer.result else {
+            // Either the disk did not know the node's last session, or the ID was taken, which
+            // cannot happen by chance. Ask again with another ID.
+            if case .succeeds(let last) = answer.result { lastSession = last }
+            requestSession(keeping: requested.kept, using: &random)
+            return .sendRequest
+        }
+        leaseLength = length
+        lastSession = id
+        let new = LockSession(id: id, leaseUntil: answer.sentAt + trustedLength)
+        session = new
+        store(new, writes: &writes, emit: emit)
+        claims = Set(kept)
+        // A new node's first renewal can wait to be batched. A lease that is half over cannot.
+        renewals.restart(
+            at: now, isUrgent: !kept.isEmpty || new.leaseUntil - now < trustedLength / 2)
+        emit(.sessionOpened(id, kept: kept.map { ($0.task, $0.token) }, leaseUntil: new.leaseUntil))
+        if new.leaseUntil <= now { lapse(writes: &writes, emit: emit) }
+        return .renew(claimsElsewhere: Int(elsewhere))
+    }
+
+    private mutating func acquired(
+        _ task: TaskID, for id: SessionID, _ answer: RequestQueue.Answer, at now: Instant,
+        emit: (LockEffect) -> Void
+    ) {
+        switch answer.result {
+        case .granted(let token, let count):
+            // A late grant is void if its session has lapsed, or is being replaced by one that
+            // does not keep this claim.
+            let isLate = session?.id != id || opening != nil
+            guard !isLate || configuration.mutation.isOn(.takesLateGrants) else {
+                return emit(.denied(task, .noSession))
+            }
+            hold(ContainerID(task: task, token: token), at: now)
+            emit(.granted(task, token, id, count))
+        case .held(let node, let token, _):
+            emit(.denied(task, .heldBy(node, token, retryAfter: answer.retryAfter)))
+        case .closed(let outcome, let token): emit(.denied(task, .closed(outcome, token)))
+        case .resting(let backoff): emit(.denied(task, .notBefore(backoff)))
+        case .collected: emit(.denied(task, .collected))
+        case .noSession, .done, .opened, .alive, .succeeds, .full, .overtaken:
+            emit(.denied(task, .noSession))
+        }
+    }
+
+    /// Records a claim.
+    ///
+    /// The first one switches the session to the shorter renewal interval.
+    private mutating func hold(_ claim: ContainerID, at now: Instant) {
+        let isFirst = claims.isEmpty
+        claims.insert(claim)
+        guard isFirst, let leaseStart else { return }
+        renewals.advance(to: leaseStart + renewalInterval, at: now)
+    }
+
+    private mutating func released(_ claim: ContainerID, emit: (LockEffect) -> Void) {
+        claims.remove(claim)
+        emit(.released(claim.task, claim.token))
+    }
+
+    /// Nothing waits for this write: an older row only ends the lease earlier after a restart.
+    private mutating func store(
+        _ session: LockSession, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
+    ) {
+        needsMachineMark = false
+        writes.overwrite(row: LockSessionRow.key, with: row(for: session), emit: emit)
+    }
+
+    private func row(for session: LockSession) -> [UInt8] {
+        LockSessionRow(
+            id: session.id, leaseUntil: session.leaseUntil, machine: identity.machine,
+            machineBoot: identity.machineBoot
+        ).encoded
+    }
+
+    /// The part of a lease that the holder may rely on.
+    private var trustedLength: Duration {
+        let length = LockConfiguration.holderLease(leaseLength)
+        return configuration.mutation.isOn(.holdsTooLong) ? length * 2 : length
+    }
+
+    /// When the request was sent that the current lease counts from.
+    private var leaseStart: Instant? { session.map { $0.leaseUntil - trustedLength } }
+
+    /// A node without claims loses nothing when its lease ends, so it renews less often.
+    private var renewalInterval: Duration {
+        claims.isEmpty
+            ? leaseLength * LockConfiguration.idleRenewalShare
+            : leaseLength / LockConfiguration.renewalsPerLease
+    }
+
+    /// How long the leader may batch renewals.
+    ///
+    /// The holder loses that much of its lease.
+    private var batchDelay: Duration {
+        claims.isEmpty
+            ? configuration.raft.restInterval
+            : min(configuration.requestTimeout, configuration.raft.restInterval)
+    }
+}

@@ -1,0 +1,137 @@
+import Model
+
+/// Schedules lease renewals and tracks those that are unanswered.
+struct RenewalTracker: Sendable {
+    /// A renewal to send.
+    struct Attempt: Sendable {
+        let number: UInt64
+        /// Whether the previous renewal is still unanswered.
+        let isRetry: Bool
+        /// How long the leader may wait to batch it with other renewals.
+        let batchDelay: Duration
+    }
+
+    /// How many unanswered renewals are remembered.
+    private static let unansweredMax = 16
+
+    /// When the next renewal is sent; `nil` without a session.
+    private(set) var due: Instant?
+    /// The number of the latest renewal.
+    ///
+    /// It keeps rising across sessions.
+    private(set) var lastNumber: UInt64 = 0
+    /// Whether the latest renewal is unanswered.
+    private(set) var isAwaited = false
+    private var unanswered: [UInt64: (sentAt: Instant, recipient: NodeID?)] = [:]
+    /// Whether the next renewal must not wait to be batched.
+    private var isUrgent = true
+    /// When the latest renewal times out.
+    private var answerDue: Instant = .zero
+    private var redirects = 0
+
+    // MARK: Scheduling
+
+    /// Starts over for a new session, with a renewal due at once.
+    mutating func restart(at now: Instant, isUrgent: Bool) {
+        stop(forgettingUnanswered: true)
+        due = now
+        redirects = 0
+        self.isUrgent = isUrgent
+    }
+
+    /// Schedules no further renewal.
+    ///
+    /// Answers to earlier ones still count.
+    mutating func pause() { due = nil }
+
+    /// Stops renewing because the session has lapsed.
+    mutating func stop(forgettingUnanswered: Bool) {
+        due = nil
+        isAwaited = false
+        if forgettingUnanswered { unanswered = [:] }
+    }
+
+    /// Moves the next renewal forward to `time`.
+    ///
+    /// It is urgent if that time has passed.
+    mutating func advance(to time: Instant, at now: Instant) {
+        guard time < due ?? .distantFuture else { return }
+        isUrgent = time <= now
+        due = max(time, now)
+    }
+
+    /// Makes the next renewal urgent and due by `time`, unless one is in flight.
+    mutating func expedite(to time: Instant) {
+        guard due != nil, !isAwaited else { return }
+        isUrgent = true
+        due.bringForward(to: time)
+    }
+
+    // MARK: Sending
+
+    /// Resets the redirect limit if a renewal is due.
+    ///
+    /// Returns whether the latest one timed out.
+    mutating func checkTimeout(at now: Instant) -> Bool {
+        guard let due, due <= now else { return false }
+        redirects = 0
+        return isAwaited && answerDue <= now
+    }
+
+    /// Records a new renewal.
+    ///
+    /// If it stays unanswered, the next one follows as soon as a request would be retried, because
+    /// the leader may have changed. A retry is urgent.
+    mutating func begin(
+        to recipient: NodeID?, batchDelay: Duration, timeout: Duration, interval: Duration,
+        at now: Instant
+    ) -> Attempt {
+        lastNumber += 1
+        let attempt = Attempt(
+            number: lastNumber, isRetry: isAwaited,
+            batchDelay: isAwaited || isUrgent ? .zero : batchDelay)
+        unanswered[lastNumber] = (now, recipient)
+        if unanswered.count > Self.unansweredMax, let oldest = unanswered.keys.min() {
+            unanswered[oldest] = nil
+        }
+        isUrgent = false
+        isAwaited = true
+        answerDue = now + min(timeout + attempt.batchDelay, interval)
+        due = answerDue
+        return attempt
+    }
+
+    /// Returns whether an unanswered renewal may follow one more redirect, and counts it.
+    mutating func followRedirect() -> Bool {
+        guard isAwaited, redirects < RequestQueue.redirectsMax else { return false }
+        redirects += 1
+        return true
+    }
+
+    /// Records an answer.
+    ///
+    /// Returns when the renewal was sent, or `nil` if it is not outstanding.
+    mutating func finish(_ number: UInt64) -> Instant? {
+        guard let sentAt = unanswered.removeValue(forKey: number)?.sentAt else { return nil }
+        if number == lastNumber {
+            isAwaited = false
+            redirects = 0
+        }
+        return sentAt
+    }
+
+    /// Schedules the next regular renewal, unless renewals are paused or one is in flight.
+    mutating func scheduleNext(at time: Instant) {
+        if !isAwaited, due != nil { due = time }
+    }
+
+    // MARK: Queries
+
+    /// Whether this renewal went to `node` and is unanswered.
+    func awaits(_ number: UInt64, from node: NodeID) -> Bool {
+        unanswered[number]?.recipient == node
+    }
+
+    /// Whether any recent renewal went to `node` and is unanswered.
+    func awaits(_ node: NodeID) -> Bool { unanswered.values.contains { $0.recipient == node } }
+}

@@ -1,0 +1,48 @@
+import Model
+import Raft
+
+/// The two services that only a leader runs, and the timers of its periodic work.
+///
+/// None of it outlives the leadership.
+struct Leadership: Sendable {
+    /// How often the leader checks sessions and voters, and at most signs a commit watermark.
+    private static let upkeepInterval: Duration = .milliseconds(250)
+
+    var leases: LeaseService
+    var voters: VoterManager
+    /// When the periodic work is due.
+    private(set) var upkeepDue: Instant
+    /// When the next commit watermark may be signed.
+    private var watermarkDue: Instant
+    /// When the generation was last announced to all members.
+    private var announcedAt: Instant
+
+    init(identity: LockIdentity, configuration: LockConfiguration, since: Instant) {
+        leases = LeaseService(identity: identity, configuration: configuration, since: since)
+        voters = VoterManager(id: identity.node, configuration: configuration, since: since)
+        upkeepDue = since
+        watermarkDue = since
+        announcedAt = since
+    }
+
+    mutating func scheduleUpkeep(after now: Instant) { upkeepDue = now + Self.upkeepInterval }
+
+    /// Asks for a signature if the commit index has passed the `known` watermark.
+    mutating func signWatermark(
+        of log: ReplicatedLog, above known: LockFloor?, at now: Instant,
+        emit: (LockEffect) -> Void
+    ) {
+        let mark = FencingToken(generation: log.generation, index: log.engine.commitIndex)
+        guard mark > known?.mark ?? .zero, watermarkDue <= now else { return }
+        watermarkDue = now + Self.upkeepInterval
+        emit(.signFloor(mark))
+    }
+
+    mutating func didAnnounceGeneration(at now: Instant) { announcedAt = now }
+
+    /// The announcement is repeated once per lease, so that members of another lock hear it even if
+    /// a message is lost.
+    func isAnnouncementDue(leaseLength: Duration, at now: Instant) -> Bool {
+        now - announcedAt >= leaseLength
+    }
+}

@@ -1,0 +1,321 @@
+import Model
+import Raft
+
+/// The leader's side of the lock: it turns requests into proposals, and renews and expires leases.
+///
+/// Lease deadlines are not replicated. Each leader keeps its own, on its own clock.
+///
+/// Source: `Docs/Internals/Safety.md`, "The leader"; a renewal is a read in the sense of Ongaro's
+/// thesis, section 6.4.
+struct LeaseService: Sendable {
+    /// A renewal that waits until a majority has confirmed the leader.
+    struct Renewal: Sendable {
+        let session: SessionID
+        let number: UInt64
+        let node: NodeID
+        /// The fingerprint of the key-ring changes that the node knows.
+        let keyRingFingerprint: UInt64
+        /// The index of the commit watermark that the node knows.
+        let watermarkIndex: UInt64
+        /// The channel that it arrived on.
+        ///
+        /// The answer takes the same one.
+        let channel: Channel
+    }
+
+    /// The decision on a confirmed renewal.
+    struct Verdict: Sendable {
+        let renewal: Renewal
+        let isGranted: Bool
+        /// Whether the node should be sent the key-ring changes.
+        let lacksKeyRingChanges: Bool
+    }
+
+    /// One process instance of a node that sends requests.
+    private struct Requester: Hashable, Sendable {
+        let node: NodeID
+        let boot: BootID
+
+        init(of request: LockRequest) {
+            node = request.client
+            boot = request.boot
+        }
+    }
+
+    /// A proposal that the engine has neither accepted nor dropped yet.
+    private struct Proposal: Sendable {
+        let requester: Requester
+        /// The leader's own operation, if it is one.
+        let own: LockOperation?
+    }
+
+    /// The kinds of the leader's own operations.
+    ///
+    /// At most one of each is in the log unapplied.
+    private enum Maintenance: Hashable, Sendable {
+        case expiry(SessionID)
+        case leaseLength
+        case collection
+        case endOfRecovery
+
+        init?(_ operation: LockOperation) {
+            switch operation {
+            case .expireSession(let session): self = .expiry(session)
+            case .setLeaseLength, .settleLeaseLength: self = .leaseLength
+            case .collect: self = .collection
+            case .endRecovery: self = .endOfRecovery
+            case .openSession, .acquire, .release, .close, .forget, .amend: return nil
+            }
+        }
+    }
+
+    private let identity: LockIdentity
+    private let configuration: LockConfiguration
+    /// When this leadership began.
+    private let since: Instant
+    /// The latest time until which each session's holder may trust its lease.
+    private var expiries: [SessionID: Instant] = [:]
+    /// The sessions whose replacement is proposed.
+    ///
+    /// Their renewals get no answer.
+    private var replaced: [Requester: SessionID] = [:]
+    /// Requests to replace a session, held until the table is up to date.
+    private var heldOpenings: [NodeID: LockRequest] = [:]
+    /// Each client's request that is in the log but not applied yet.
+    private var unapplied: [NodeID: (boot: BootID, sequence: UInt64)] = [:]
+    private var maintenance: Set<Maintenance> = []
+    private var proposals: [UInt64: Proposal] = [:]
+    private var reads: [UInt64: Renewal] = [:]
+    /// When the lease length last changed under this leader.
+    private var lengthChangedAt: Instant?
+    private var lastContext: UInt64 = 0
+    private var lastOwnSequence: UInt64 = 0
+
+    init(identity: LockIdentity, configuration: LockConfiguration, since: Instant) {
+        self.identity = identity
+        self.configuration = configuration
+        self.since = since
+    }
+
+    // MARK: Requests
+
+    /// Whether this request, or a later one of the same process, already waits in the log.
+    func hasProposed(_ request: LockRequest) -> Bool {
+        guard let known = unapplied[request.client] else { return false }
+        return known.boot == request.boot && known.sequence >= request.sequence
+    }
+
+    /// Holds a request to replace a session until `releaseOpenings`.
+    mutating func hold(_ request: LockRequest) { heldOpenings[request.client] = request }
+
+    /// Returns the held requests, sorted by client, once all earlier leaders' entries are committed.
+    mutating func releaseOpenings(engine: RaftEngine) -> [LockRequest] {
+        guard engine.hasCommittedInTerm, !heldOpenings.isEmpty else { return [] }
+        defer { heldOpenings = [:] }
+        return heldOpenings.values.sorted { $0.client < $1.client }
+    }
+
+    /// Returns the event that proposes a client's request.
+    mutating func propose(_ request: LockRequest, log: ReplicatedLog, at now: Instant) -> RaftEvent
+    {
+        unapplied[request.client] = (request.boot, request.sequence)
+        return proposal(of: request, own: nil, log: log, at: now)
+    }
+
+    /// Returns the event that proposes the leader's own operation, unless one of its kind is pending.
+    mutating func proposeOwn(
+        _ operation: LockOperation, log: ReplicatedLog, at now: Instant
+    ) -> RaftEvent? {
+        guard let kind = Maintenance(operation), maintenance.insert(kind).inserted else {
+            return nil
+        }
+        lastOwnSequence += 1
+        let request = LockRequest(
+            client: .none, boot: BootID(identity.boot.value ^ log.engine.term),
+            sequence: lastOwnSequence, operations: [operation])
+        return proposal(of: request, own: operation, log: log, at: now)
+    }
+
+    /// The engine has appended a proposal to the log.
+    mutating func proposalAccepted(_ context: UInt64) { proposals[context] = nil }
+
+    /// The engine has dropped a proposal.
+    ///
+    /// Its client will retry, or the leader at its next upkeep.
+    mutating func proposalDropped(_ context: UInt64) {
+        guard let proposal = proposals.removeValue(forKey: context) else { return }
+        replaced[proposal.requester] = nil
+        if let own = proposal.own { finish(own) } else { unapplied[proposal.requester.node] = nil }
+    }
+
+    /// Records an applied request, and starts the leases of the sessions that it opened.
+    mutating func didApply(_ entry: ReplicatedLog.AppliedEntry, table: LockTable, at now: Instant) {
+        let request = entry.request
+        if let known = unapplied[request.client], known == (request.boot, request.sequence) {
+            unapplied[request.client] = nil
+        }
+        for operation in request.operations {
+            if case .setLeaseLength = operation { lengthChangedAt = now }
+            finish(operation)
+        }
+        let predecessor = replaced.removeValue(forKey: Requester(of: request))
+        for session in entry.openedSessions {
+            // The session is new, so no other lease was promised for it. But it must outlast its
+            // predecessor, whose lease may be longer: claims that wait for the predecessor can be
+            // freed when this session ends.
+            let inherited = predecessor.map { expiry(of: $0, in: table) } ?? now
+            expiries[session] = max(
+                now + LockConfiguration.leaderLease(table.leaseLength), inherited)
+        }
+    }
+
+    // MARK: Renewals
+
+    /// Registers a renewal and returns the context of its read.
+    ///
+    /// It is answered once a majority has confirmed this leader in a round that began after now.
+    mutating func beginRead(for renewal: Renewal) -> UInt64 {
+        lastContext += 1
+        reads[lastContext] = renewal
+        return lastContext
+    }
+
+    mutating func readDropped(_ context: UInt64) { reads[context] = nil }
+
+    /// Decides a renewal whose read is confirmed and applied.
+    ///
+    /// Returns `nil` if it gets no answer.
+    mutating func readConfirmed(_ context: UInt64, table: LockTable, at now: Instant) -> Verdict? {
+        guard let renewal = reads.removeValue(forKey: context) else { return nil }
+        let mutation = configuration.mutation
+        // The proposed replacement has already recorded how long this lease lasts at most.
+        if replaced.values.contains(renewal.session), !mutation.isOn(.renewsReplaced) { return nil }
+        let isExpiring = isExpiring(renewal.session) && !mutation.isOn(.renewsExpiring)
+        let isEvicted =
+            table.amendments.evicted.contains(renewal.node) && !mutation.isOn(.servesEvicted)
+        let isGranted =
+            table.isCurrent(renewal.session, of: renewal.node) && !isExpiring && !isEvicted
+        if isGranted {
+            let until = now + LockConfiguration.leaderLease(table.leaseLength)
+            promise(renewal.session, until: until, table: table)
+        }
+        return Verdict(
+            renewal: renewal, isGranted: isGranted,
+            lacksKeyRingChanges: renewal.keyRingFingerprint != table.amendments.fingerprint
+                && !isEvicted)
+    }
+
+    /// Promises not to expire a session before `until`.
+    ///
+    /// An earlier, longer promise stands.
+    mutating func promise(_ session: SessionID, until: Instant, table: LockTable) {
+        expiries[session] = max(expiry(of: session, in: table), until)
+    }
+
+    // MARK: Upkeep
+
+    /// Forgets the sessions that have ended, and returns those whose lease is over, sorted.
+    mutating func overdueSessions(in table: LockTable, at now: Instant) -> [SessionID] {
+        for session in expiries.keys.filter({ table.sessions[$0] == nil }) {
+            expiries[session] = nil
+        }
+        return table.sessions.keys.filter { expiry(of: $0, in: table) <= now }.sorted()
+    }
+
+    /// The change of the lease length that is needed, if any.
+    ///
+    /// The length is in the log so that all leaders count alike. Once no longer lease from before can
+    /// be valid, the log says so, and later leaders need not wait for one.
+    func leaseLengthChange(log: ReplicatedLog, at now: Instant) -> LockOperation? {
+        let length =
+            log.engine.members.voters.count >= 3
+            ? configuration.leaseLength : configuration.leaseLengthWithFewVoters
+        if log.table.leaseLength != length { return .setLeaseLength(length) }
+        guard log.table.longestLease > length, log.engine.hasCommittedInTerm else { return nil }
+        let start = max(since, lengthChangedAt ?? since)
+        let isOver = start + LockConfiguration.leaderLease(log.table.longestLease) <= now
+        return isOver ? .settleLeaseLength : nil
+    }
+
+    /// Whether a forced generation may start to grant, because all leases of the lost one are over.
+    func mayEndRecovery(of table: LockTable, at now: Instant) -> Bool {
+        table.isRecovering && since + LockConfiguration.leaderLease(table.longestLease) <= now
+    }
+
+    // MARK: Queries
+
+    /// Whether a `collect` operation is pending.
+    var isCollecting: Bool { maintenance.contains(.collection) }
+
+    /// Whether the session's expiry is proposed.
+    ///
+    /// Its renewals are then refused.
+    func isExpiring(_ session: SessionID) -> Bool { maintenance.contains(.expiry(session)) }
+
+    /// The earliest time at which a session may be expired.
+    ///
+    /// A new leader does not know what earlier leaders promised. It waits for the longest lease that
+    /// may be outstanding, counted from the start of its leadership.
+    func expiry(of session: SessionID, in table: LockTable) -> Instant {
+        if let known = expiries[session] { return known }
+        if configuration.mutation.isOn(.expiresAtOnce) { return since }
+        let longest =
+            configuration.mutation.isOn(.forgetsLongLeases) ? table.leaseLength : table.longestLease
+        return since + LockConfiguration.leaderLease(longest)
+    }
+
+    // MARK: Helpers
+
+    private mutating func proposal(
+        of request: LockRequest, own: LockOperation?, log: ReplicatedLog, at now: Instant
+    ) -> RaftEvent {
+        let requester = Requester(of: request)
+        var payload = LockEntryPayload(stamp: log.clock(at: now), request: request)
+        if request.opensSession, let last = log.table.lastSessions[request.client],
+            log.table.sessions[last] != nil
+        {
+            replaced[requester] = last
+            payload.leaseRest = remainingLease(of: last, in: log.table, at: now)
+        }
+        lastContext += 1
+        proposals[lastContext] = Proposal(requester: requester, own: own)
+        return .propose(payload.encoded, context: lastContext, canWait: request.opensFirstSession)
+    }
+
+    /// How long, in nanoseconds, some process may still trust the lease of a replaced session.
+    ///
+    /// For the leader's own session on this machine that is zero, because this daemon is its holder.
+    /// A session of a copy on another machine gets no such exception.
+    private func remainingLease(
+        of session: SessionID, in table: LockTable, at now: Instant
+    ) -> UInt64 {
+        if let known = table.sessions[session], known.node == identity.node,
+            identity.machine != .unknown, known.machine == identity.machine
+        {
+            return 0
+        }
+        if configuration.mutation.isOn(.freesAtOpening) { return 0 }
+        return UInt64(clamping: max(expiry(of: session, in: table) - now, .zero).nanoseconds)
+    }
+
+    private mutating func finish(_ operation: LockOperation) {
+        if let kind = Maintenance(operation) { maintenance.remove(kind) }
+    }
+}
+
+extension LockRequest {
+    fileprivate var opensSession: Bool {
+        operations.contains { operation in
+            if case .openSession = operation { true } else { false }
+        }
+    }
+
+    /// Whether it is a new node's first request.
+    ///
+    /// Those arrive in bursts and no task depends on them.
+    fileprivate var opensFirstSession: Bool {
+        operations.allSatisfy { operation in
+            if case .openSession(_, _, after: nil, _) = operation { true } else { false }
+        }
+    }
+}

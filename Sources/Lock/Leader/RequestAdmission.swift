@@ -1,0 +1,70 @@
+import Model
+import Raft
+
+/// What the leader does with a client's request, judged by the log alone.
+enum RequestAdmission: Sendable {
+    /// The request is invalid, or older than one that was applied.
+    case drop
+    /// The request was applied and its answer was lost. The results are committed, so it does not
+    /// matter whether this node still leads.
+    case repeatAnswer([LockResult])
+    /// The request replaces a session that may be newer than this leader's table, so the remaining
+    /// lease is not known yet.
+    case hold
+    /// The request evicts these voters. They must give up their votes first, as leaving nodes do, or
+    /// the lock could lose its majority. The client is told to ask again later.
+    case removeVoters([NodeID])
+    case propose
+
+    init(of request: LockRequest, from sender: NodeID, log: ReplicatedLog, mutation: LockMutation?)
+    {
+        guard request.client == sender, request.operations.allSatisfy(\.isForClients) else {
+            self = .drop
+            return
+        }
+        switch log.table.age(of: request) {
+        case .repeated(let results): self = .repeatAnswer(results)
+        case .stale: self = .drop
+        case .fresh where request.replacesSession && !log.engine.hasCommittedInTerm: self = .hold
+        case .fresh:
+            let voters = request.evictedNodes.filter(log.engine.members.isVoter).sorted()
+            self = voters.isEmpty || mutation.isOn(.evictsSeated) ? .propose : .removeVoters(voters)
+        }
+    }
+}
+
+extension LockResult {
+    /// How long the client should wait before it asks again for a task that another session holds.
+    func retryDelay(in table: LockTable, leases: LeaseService?, at now: Instant) -> Duration {
+        guard case .held(_, _, let session) = self else { return .zero }
+        // A claim that waits for its node has no predictable end.
+        guard table.sessions[session] != nil else { return table.leaseLength }
+        return max((leases?.expiry(of: session, in: table) ?? .distantFuture) - now, .zero)
+    }
+}
+
+extension LockRequest {
+    fileprivate var replacesSession: Bool {
+        operations.contains { operation in
+            if case .openSession(_, _, after: .some, _) = operation { true } else { false }
+        }
+    }
+
+    fileprivate var evictedNodes: Set<NodeID> {
+        var nodes: Set<NodeID> = []
+        for case .amend(.eviction(let eviction)) in operations { nodes.formUnion(eviction.nodes) }
+        return nodes
+    }
+}
+
+extension LockOperation {
+    /// Whether a client may request it.
+    ///
+    /// The other operations are the leader's own.
+    fileprivate var isForClients: Bool {
+        switch self {
+        case .openSession, .acquire, .release, .close, .forget, .amend: true
+        case .expireSession, .collect, .setLeaseLength, .settleLeaseLength, .endRecovery: false
+        }
+    }
+}

@@ -1,0 +1,105 @@
+import Model
+import Raft
+
+/// The leader's view of who should vote: it tracks departures and unresponsive nodes for `VoterChoice`.
+struct VoterManager: Sendable {
+    /// How many requests a leaving node may miss before it counts as staying.
+    private static let leavingRequests = 10
+    /// How long an unresponsive node is passed over, in multiples of `replaceAfter`.
+    private static let passedOverFactor = 10
+
+    private let id: NodeID
+    private let configuration: LockConfiguration
+    /// When this leadership began.
+    private let since: Instant
+    /// The nodes that are about to leave, and until when that holds without a reminder.
+    private var leaving: [NodeID: Instant] = [:]
+    /// When each member of the log last sent a Raft message.
+    private var lastHeard: [NodeID: Instant] = [:]
+    /// The nodes that look alive but take no part in the log, and when that was last seen.
+    private var unresponsive: [NodeID: Instant] = [:]
+    /// The set of voters that was proposed and is not in force yet.
+    private var wanted: (voters: [NodeID], since: Instant)?
+
+    init(id: NodeID, configuration: LockConfiguration, since: Instant) {
+        self.id = id
+        self.configuration = configuration
+        self.since = since
+    }
+
+    /// Records a Raft message.
+    ///
+    /// Learners count too, so that they have been heard once they vote.
+    mutating func didHear(_ node: NodeID, engine: RaftEngine, at now: Instant) {
+        if engine.members.everyone.contains(node) { lastHeard[node] = now }
+    }
+
+    /// Records that `node` must give up its vote, because it leaves or is being evicted.
+    mutating func markLeaving(_ node: NodeID, at now: Instant) {
+        leaving[node] = now + configuration.requestTimeout * Self.leavingRequests
+    }
+
+    mutating func markStaying(_ node: NodeID) { leaving[node] = nil }
+
+    /// Returns the voters to propose, or `nil` if the current ones are right.
+    mutating func nextVoters(
+        members: MemberDirectory, engine: RaftEngine, at now: Instant
+    ) -> [NodeID]? {
+        guard !members.all.isEmpty else { return nil }
+        // Once a node has left, membership knows it. If it comes back, it is as good as any other.
+        leaving = leaving.filter { node, until in until > now && members[node]?.state != .left }
+        updateUnresponsive(members: members, engine: engine, at: now)
+        let voters = VoterChoice.choose(
+            VoterChoice.Situation(
+                members: members.all, leaving: Set(leaving.keys), unheard: Set(unresponsive.keys),
+                voters: engine.members.voters, leader: id,
+                replaceAfter: configuration.replaceAfter, now: now))
+        guard voters != engine.members.voters else {
+            wanted = nil
+            return nil
+        }
+        if wanted?.voters != voters { wanted = (voters, now) }
+        return voters
+    }
+
+    /// The live voter that was heard last, which is the best one to take over leadership.
+    func successor(members: MemberDirectory, engine: RaftEngine) -> NodeID? {
+        let others = engine.members.voters.filter { $0 != id && members[$0]?.state == .alive }
+        return others.max { left, right in
+            let (one, two) = (lastHeard[left] ?? .zero, lastHeard[right] ?? .zero)
+            return one == two ? left > right : one < two
+        }
+    }
+
+    /// The other leaving nodes whose removal from the voters is committed, sorted.
+    func departed(engine: RaftEngine) -> [NodeID] {
+        guard engine.hasCommittedInTerm, engine.areMembersCommitted else { return [] }
+        return leaving.keys.sorted().filter { $0 != id && !engine.members.isVoter($0) }
+    }
+
+    private mutating func updateUnresponsive(
+        members: MemberDirectory, engine: RaftEngine, at now: Instant
+    ) {
+        func aliveSince(_ node: NodeID) -> Instant? {
+            members[node].flatMap { $0.state == .alive ? $0.since : nil }
+        }
+        let timeout = configuration.replaceAfter
+        unresponsive = unresponsive.filter { node, marked in
+            let hasCaughtUp = engine.members.learners.contains(node) && engine.hasCaughtUp(node)
+            let isBack = aliveSince(node).map { $0 > marked } ?? false
+            return now - marked < timeout * Self.passedOverFactor && !hasCaughtUp && !isBack
+        }
+        for voter in engine.members.voters where voter != id {
+            // The time during which a voter was down does not count as silence.
+            let heard = max(lastHeard[voter] ?? since, aliveSince(voter) ?? .zero)
+            unresponsive[voter] = now - heard >= timeout && members.isReachable(voter) ? now : nil
+        }
+        // A change waits for new voters to catch up, but not forever. Those that have caught up
+        // are only waiting for the others.
+        guard let wanted, now - wanted.since >= timeout * 2 else { return }
+        for node in wanted.voters
+        where !engine.members.voters.contains(node) && !engine.hasCaughtUp(node) {
+            unresponsive[node] = now
+        }
+    }
+}

@@ -1,0 +1,122 @@
+package import Model
+package import Raft
+
+/// What other modules can ask about the lock.
+extension LockNode {
+    // MARK: Session
+
+    /// The node's session and the end of its lease; `nil` when nothing lease-bound may run.
+    package var session: LockSession? { client.session }
+
+    /// Whether it makes sense to ask for tasks.
+    ///
+    /// Without a usable session all would be denied.
+    package var mayAcquire: Bool { client.usableSession != nil }
+
+    /// Whether the session holds a claim, as far as this node was told.
+    package var hasClaims: Bool { client.hasClaims }
+
+    // MARK: Voters
+
+    /// The voters as far as this node knows, sorted.
+    ///
+    /// Without a current log, a leader's latest report.
+    package var voters: [NodeID] { tracker.voters(log.engine.members) }
+
+    /// The sets that each need a majority, as far as this node knows: two during a change of voters.
+    package var voterSets: [[NodeID]] {
+        guard isLogMember else { return [] }
+        return [log.engine.members.voters, log.engine.members.outgoingVoters].filter { !$0.isEmpty }
+    }
+
+    /// The leader, as far as this node knows.
+    package var leader: NodeID? { tracker.leader(of: log.engine, isSuspended: isSuspended) }
+
+    /// Whether this node leads the voters.
+    package var isLeader: Bool { log.engine.role == .leader && !isSuspended }
+
+    /// Whether the node has given up its vote in order to leave.
+    package var hasLeftVoters: Bool { departure.hasLeft }
+
+    /// Whether the node is a permanent non-voter, because its disk has lost its promises as a voter.
+    package var isForsworn: Bool { log.isPermanentNonVoter }
+
+    /// Why an operator may not force a new quorum here.
+    ///
+    /// The recovery poll can still refuse it.
+    package func hindranceToRecovery(at now: Instant) -> LockRecoveryHindrance? {
+        recovery.refusal(view: view, isPermanentNonVoter: isForsworn, isBehind: isBehind, at: now)
+    }
+
+    // MARK: Log and table
+
+    /// Rises when an operator forces a new quorum.
+    package var generation: UInt32 { log.generation }
+
+    /// Whether the log lacks entries that are known to be committed.
+    package var isBehind: Bool { rollback.isBehind(log.engine.logEnd) }
+
+    /// The last entry that this node knows to be committed; 0 when it has no log.
+    package var commitIndex: UInt64 { log.engine.commitIndex }
+
+    /// The last entry that this node has applied; 0 when it is not a member of the log.
+    package var appliedIndex: UInt64 { log.isUnreadable ? 0 : log.engine.appliedIndex }
+
+    /// The committed entries after `index` that this node still has, in order.
+    package func committedEntries(after index: UInt64) -> [RaftEngine.CommittedEntry] {
+        log.engine.committedEntries(after: index)
+    }
+
+    /// The node's copy of the table as bytes.
+    ///
+    /// Equal on all voters that have applied the same entries.
+    package var tableBytes: [UInt8] { log.table.encoded }
+
+    /// The key-ring changes in this node's copy of the table, the earliest first.
+    package var amendments: [Amendment] { log.table.amendments.all }
+
+    /// The births of the tasks that nobody holds and that still have an entry, sorted.
+    package var endedBirths: [BirthDot] {
+        log.table.entries.values.compactMap(\.birthUnlessHeld).sorted()
+    }
+
+    // MARK: Disk
+
+    /// How many writes wait for the disk.
+    package var unwrittenCount: Int { writes.count }
+
+    /// The bound of `unwrittenCount`.
+    ///
+    /// A node with a full queue adds at most one row of each kind.
+    package static var unwrittenCountMax: Int {
+        LockWriteQueue.pendingMax + LockConfiguration.operationsMax
+    }
+
+    /// The first rows of a new cluster's log, to be written together with the cluster's identity.
+    ///
+    /// The log writes them again when it starts. A node whose disk names a cluster but has no log waits
+    /// for a leader, and the first node would wait forever.
+    package var foundingRows: [DurableWrite] { log.bootstrapRows }
+
+    /// Returns, once, the row that ties the disk to this machine before it has a session.
+    ///
+    /// Write it together with the cluster's identity. Without it, a copy of the disk would pass for the
+    /// node itself and be given a vote.
+    package mutating func takeMachineMark() -> [DurableWrite] { client.takeMachineMark() }
+
+    /// Whether this disk had its last session, or joined the cluster, on another machine.
+    package static func isElsewhere(_ image: DurableImage, _ machine: MachineID) -> Bool {
+        CopiedDisk.isElsewhere(image, machine)
+    }
+
+    /// Whether a node that starts from this disk must not vote, because it may be a copy of a current
+    /// or future voter.
+    ///
+    /// A sole voter keeps its vote and waits for one lease instead.
+    package static func isCopyWithoutVote(
+        _ image: DurableImage, of node: NodeID, on machine: MachineID,
+        mutation: LockMutation? = nil
+    ) -> Bool {
+        CopiedDisk.mustNotVote(image, of: node, on: machine, mutation: mutation)
+    }
+}

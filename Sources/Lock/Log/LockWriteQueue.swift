@@ -1,0 +1,82 @@
+import Model
+
+/// Keeps the lock's disk writes in order until they are durable, and retries those that fail.
+struct LockWriteQueue: Sendable {
+    private struct Pending: Sendable {
+        let ticket: LockTicket
+        var writes: [DurableWrite]
+        /// The only row that it writes, if a newer value may replace it.
+        let row: [UInt8]?
+    }
+
+    /// How many writes may wait for a failing disk before the node stops taking part in the log.
+    static let pendingMax = 1_024
+    /// The pause before failed writes are retried.
+    private static let retryInterval: Duration = .milliseconds(250)
+
+    private var lastTicket = LockTicket(0)
+    private var pending: [Pending] = []
+    /// When failed writes are retried.
+    ///
+    /// Later writes wait behind them.
+    private(set) var retryDue: Instant?
+
+    /// Emits a write, or queues it behind a failed one, and returns its ticket.
+    @discardableResult
+    mutating func persist(_ writes: [DurableWrite], emit: (LockEffect) -> Void) -> LockTicket {
+        append(writes, row: nil, emit: emit)
+        return lastTicket
+    }
+
+    /// Writes a row that nothing waits for and that a newer value makes obsolete.
+    mutating func overwrite(row: [UInt8], with value: [UInt8], emit: (LockEffect) -> Void) {
+        let write = DurableWrite.put(.session, key: row, value: value)
+        if retryDue != nil, let index = pending.lastIndex(where: { $0.row == row }) {
+            // The disk is failing: the new value replaces the one that waits.
+            pending[index].writes = [write]
+        } else {
+            append([write], row: row, emit: emit)
+        }
+    }
+
+    /// Records that all writes up to `ticket` are durable, and returns their tickets in order.
+    mutating func didPersist(upTo ticket: LockTicket) -> [LockTicket] {
+        let done = pending.prefix { $0.ticket <= ticket }.map(\.ticket)
+        pending.removeFirst(done.count)
+        return done
+    }
+
+    /// Schedules a retry after a failed write.
+    mutating func didFail(at now: Instant) { retryDue = retryDue ?? now + Self.retryInterval }
+
+    /// Emits all pending writes as one, in order, if the retry is due.
+    ///
+    /// Until it succeeds, no message that depends on them leaves the node. The other voters go on.
+    mutating func retryIfDue(at now: Instant, emit: (LockEffect) -> Void) {
+        guard let due = retryDue, due <= now else { return }
+        retryDue = nil
+        // Keep only the newest value of each row: another may have arrived during the last attempt.
+        var rows: Set<[UInt8]> = []
+        pending = pending.reversed().filter { write in
+            write.row.map { rows.insert($0).inserted } ?? true
+        }.reversed()
+        guard let last = pending.last?.ticket else { return }
+        emit(.persist(pending.flatMap(\.writes), last))
+    }
+
+    /// How many writes are not durable yet.
+    var count: Int { pending.count }
+
+    var isFull: Bool { pending.count >= Self.pendingMax }
+
+    /// How many values of this row are not durable yet.
+    func count(ofRow row: [UInt8]) -> Int { pending.count { $0.row == row } }
+
+    private mutating func append(
+        _ writes: [DurableWrite], row: [UInt8]?, emit: (LockEffect) -> Void
+    ) {
+        lastTicket = LockTicket(lastTicket.value + 1)
+        pending.append(Pending(ticket: lastTicket, writes: writes, row: row))
+        if retryDue == nil { emit(.persist(writes, lastTicket)) }
+    }
+}

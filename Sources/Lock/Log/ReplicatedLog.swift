@@ -1,0 +1,281 @@
+import Model
+import Raft
+
+/// This node's replica: the Raft engine, the table that its entries build, and the lock clock.
+///
+/// The lock clock measures how long a task must wait before it is granted again. The leader stamps
+/// each entry when it proposes it, and the table keeps the latest stamp. Between two entries the clock
+/// never advances by more than the time that passed between their proposals. So a task that must wait
+/// for a lease to end does so under any leader.
+struct ReplicatedLog: Sendable {
+    /// What became of a committed entry.
+    enum ApplyResult: Sendable {
+        case applied(AppliedEntry)
+        /// This version cannot decode it. The replica has stopped.
+        case unreadable
+        /// Only under the mutation `skipsUnreadable`.
+        case skipped
+    }
+
+    /// A request that was applied to the table.
+    struct AppliedEntry: Sendable {
+        let request: LockRequest
+        /// `nil` for a request that is older than one already applied.
+        let results: [LockResult]?
+        /// The sessions that it opened, if the entry is of the current term.
+        let openedSessions: [SessionID]
+        let notices: [LockTable.Notice]
+    }
+
+    private let configuration: LockConfiguration
+    private(set) var engine: RaftEngine
+    private(set) var table: LockTable
+    /// Whether the replica has stopped, because of an undecodable entry or snapshot or a lost log.
+    private(set) var isUnreadable: Bool
+    /// Whether the disk has lost this node's promises as a voter, so that it must never vote again.
+    private(set) var isPermanentNonVoter: Bool
+    /// Whether that is not on disk yet.
+    private var needsNonVoterRow: Bool
+    /// Whether this node still has to start the log as its only voter.
+    private(set) var needsBootstrap: Bool
+    /// The local time at which the lock clock showed `table.clock`.
+    private var clockSample: Instant
+    private var effects: [RaftEffect] = []
+    /// The position in `effects` while a caller drains them.
+    private var nextEffectIndex: Int?
+    private var raftTickets: [LockTicket: RaftTicket] = [:]
+    /// The index of the last compaction.
+    private var compactedIndex: UInt64 = 0
+    /// The size of the entries applied since the last compaction or snapshot.
+    private var appliedSizeBytes = 0
+
+    /// Restores the replica from disk.
+    ///
+    /// `image` is the Raft part of `restored`.
+    init(
+        id: NodeID, configuration: LockConfiguration, restored: DurableImage, image: RaftImage,
+        isFounder: Bool, hasLostLog: Bool, seed: UInt64, at now: Instant
+    ) throws(CodecError) {
+        var generation: UInt32 = 1
+        if let row = restored.value(of: LockGenerationRow.key, in: .session) {
+            generation = try LockGenerationRow(decoding: row).generation
+        }
+        var table = LockTable(generation: generation)
+        if image.snapshot.index > 0 {
+            table = try LockTable(decoding: image.snapshot.payload)
+            guard table.generation == generation else { throw .malformed }
+        }
+        table.mutation = configuration.mutation
+        self.table = table
+        self.configuration = configuration
+        engine = RaftEngine(
+            id: id, configuration: configuration.raft, restored: image, seed: seed, at: now)
+        clockSample = now
+        needsBootstrap = isFounder && image == .empty
+        needsNonVoterRow = hasLostLog
+        isPermanentNonVoter =
+            hasLostLog || restored.value(of: PermanentNonVoterRow.key, in: .session) != nil
+        isUnreadable = isPermanentNonVoter
+    }
+
+    // MARK: Start
+
+    /// Records a lost log on disk, once, so that the node does not vote after a restart either.
+    mutating func recordLostLog(writes: inout LockWriteQueue, emit: (LockEffect) -> Void) {
+        guard needsNonVoterRow else { return }
+        needsNonVoterRow = false
+        writes.persist(PermanentNonVoterRow.writes, emit: emit)
+        emit(.logUnreadable)
+    }
+
+    /// Returns, once, the event that starts the log of a new cluster.
+    mutating func takeBootstrap() -> RaftEvent? {
+        guard needsBootstrap else { return nil }
+        needsBootstrap = false
+        return .bootstrap(voters: [engine.id])
+    }
+
+    /// The rows that the bootstrap will write; empty if none is pending.
+    var bootstrapRows: [DurableWrite] {
+        guard needsBootstrap else { return [] }
+        let members = RaftMembers(voters: [engine.id])
+        var write = RaftWrite()
+        write.hardState = RaftHardState(term: 1, vote: nil)
+        write.entries = [(1, RaftEntry(term: 1, content: .members(members)))]
+        return write.durableWrites
+    }
+
+    // MARK: The engine
+
+    /// Passes an event to the engine and queues its effects.
+    ///
+    /// Performing an effect can cause another event. Its effects queue behind the earlier ones, so
+    /// that writes never overtake each other.
+    ///
+    /// - Returns: Whether the caller must drain `nextEffect()`; `false` if an outer caller does.
+    mutating func step(_ event: RaftEvent, at now: Instant) -> Bool {
+        var queued: [RaftEffect] = []
+        swap(&queued, &effects)
+        engine.handle(event, at: now) { queued.append($0) }
+        effects = queued
+        guard nextEffectIndex == nil else { return false }
+        nextEffectIndex = 0
+        return true
+    }
+
+    /// Returns the next effect to perform.
+    ///
+    /// A replica that has stopped drops the remaining ones.
+    mutating func nextEffect() -> RaftEffect? {
+        guard let index = nextEffectIndex, index < effects.count, !isUnreadable else {
+            effects.removeAll(keepingCapacity: true)
+            nextEffectIndex = nil
+            return nil
+        }
+        nextEffectIndex = index + 1
+        return effects[index]
+    }
+
+    /// Starts a write that the engine asked for.
+    mutating func persist(
+        _ write: RaftWrite, ticket: RaftTicket, writes: inout LockWriteQueue,
+        emit: (LockEffect) -> Void
+    ) {
+        raftTickets[writes.persist(write.durableWrites, emit: emit)] = ticket
+    }
+
+    /// Returns the event that tells the engine of a durable write, if the write was the engine's.
+    mutating func didPersist(_ ticket: LockTicket) -> RaftEvent? {
+        raftTickets.removeValue(forKey: ticket).map(RaftEvent.persisted)
+    }
+
+    // MARK: The table
+
+    /// Applies a committed entry to the table.
+    mutating func apply(
+        _ bytes: [UInt8], index: UInt64, term: UInt64, isLeading: Bool, at now: Instant
+    ) -> ApplyResult {
+        guard let payload = try? LockEntryPayload(decoding: bytes) else {
+            // A newer version may have written it. Skipping it would make this table diverge.
+            guard !configuration.mutation.isOn(.skipsUnreadable) else { return .skipped }
+            isUnreadable = true
+            return .unreadable
+        }
+        appliedSizeBytes += bytes.count
+        let opening = payload.request.operations.compactMap { operation -> SessionID? in
+            // A session of an earlier term may have been renewed since, and for a longer lease.
+            guard case .openSession(let session, _, _, _) = operation, term == engine.term else {
+                return nil
+            }
+            return table.sessions[session] == nil ? session : nil
+        }
+        let before = clock(at: now)
+        var notices: [LockTable.Notice] = []
+        let results = table.apply(payload, index: index) { notices.append($0) }
+        // The leader's clock keeps running: it stamped the entry at its proposal, and the commit
+        // took time too. All other nodes take the time from the entry.
+        let lead = isLeading && before > table.clock ? before - table.clock : 0
+        resetClock(at: now - .nanoseconds(Int64(clamping: lead)))
+        return .applied(
+            AppliedEntry(
+                request: payload.request, results: results,
+                openedSessions: opening.filter { table.sessions[$0] != nil }, notices: notices))
+    }
+
+    /// Replaces the table with a snapshot.
+    ///
+    /// Returns `false`, and stops, if it cannot be used.
+    mutating func install(_ snapshot: [UInt8], at now: Instant) -> Bool {
+        guard let installed = try? LockTable(decoding: snapshot), installed.generation == generation
+        else {
+            // Going on with the old table would make this replica diverge.
+            isUnreadable = true
+            return false
+        }
+        replaceTable(with: installed)
+        appliedSizeBytes = 0
+        resetClock(at: now)
+        return true
+    }
+
+    /// Returns the event that compacts the log up to `index`, if the log is long enough.
+    mutating func compaction(upTo index: UInt64) -> RaftEvent? {
+        let start = max(compactedIndex, engine.firstIndex)
+        guard index >= start,
+            LockConfiguration.isWorthCutting(
+                index - start, sizeBytes: appliedSizeBytes, tableSizeBytes: table.sizeBytes)
+        else { return nil }
+        compactedIndex = index
+        appliedSizeBytes = 0
+        return .compact(upTo: index, snapshot: table.encoded)
+    }
+
+    // MARK: The lock clock
+
+    /// The reading of the lock clock in nanoseconds.
+    ///
+    /// It runs on from the table's latest stamp.
+    func clock(at now: Instant) -> UInt64 {
+        table.clock.saturatingAdding(UInt64(clamping: (now - clockSample).nanoseconds))
+    }
+
+    /// Lets the lock clock run on from the table's latest stamp, starting at `time`.
+    mutating func resetClock(at time: Instant) { clockSample = time }
+
+    /// A new leader resets its clock unless it has applied everything but its own first entry.
+    ///
+    /// Other leaders stamped the unapplied entries, and their clocks may be far behind this one.
+    mutating func didBecomeLeader(at now: Instant) {
+        if engine.appliedIndex + 1 < engine.lastIndex { resetClock(at: now) }
+    }
+
+    // MARK: Generations
+
+    /// Rises when an operator forces a new quorum.
+    var generation: UInt32 { table.generation }
+
+    /// Drops the table for a later generation.
+    ///
+    /// The engine stays until `join` or `start` replaces it.
+    ///
+    /// A permanent non-voter stays one, because nobody knows which generation its lost promises were
+    /// for. The exception is a generation that it forces itself.
+    mutating func enter(generation: UInt32, isForcedHere: Bool) {
+        if isForcedHere { isPermanentNonVoter = false }
+        isUnreadable = isPermanentNonVoter
+        raftTickets = [:]
+        compactedIndex = 0
+        appliedSizeBytes = 0
+        replaceTable(with: LockTable(generation: generation))
+    }
+
+    /// Starts with an empty log in a generation that another node has forced.
+    mutating func join(
+        seed: UInt64, writes: inout LockWriteQueue, at now: Instant, emit: (LockEffect) -> Void
+    ) {
+        replaceEngine(restoring: .empty, seed: seed, at: now)
+        writes.persist(
+            [
+                .deleteRange(.raftState, from: [], to: nil),
+                .deleteRange(.raftLog, from: [], to: nil),
+                LockGenerationRow(generation: generation).write,
+            ], emit: emit)
+    }
+
+    /// Starts from the log of a generation that this node has forced and written to disk.
+    mutating func start(_ forced: ForcedGeneration, seed: UInt64, at now: Instant) {
+        replaceEngine(restoring: forced.image, seed: seed, at: now)
+        replaceTable(with: forced.table)
+        resetClock(at: now)
+    }
+
+    private mutating func replaceEngine(restoring image: RaftImage, seed: UInt64, at now: Instant) {
+        engine = RaftEngine(
+            id: engine.id, configuration: configuration.raft, restored: image, seed: seed, at: now)
+    }
+
+    private mutating func replaceTable(with new: LockTable) {
+        table = new
+        table.mutation = configuration.mutation
+    }
+}

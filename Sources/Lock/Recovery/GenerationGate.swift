@@ -1,0 +1,110 @@
+import Model
+
+/// Decides what to do with a message of another generation of the lock.
+///
+/// Every message after the first generation names its generation. A node that has entered one rejects
+/// all earlier ones. A node that is in contact with a quorum listens only to the leader of a later one.
+struct GenerationGate: Sendable {
+    /// What to do with a message.
+    enum Action: Sendable {
+        case deliver
+        case drop
+        /// The sender is in an earlier generation. Answer with a redirect, which names this one.
+        case redirect
+        /// Enter the message's generation, then deliver it.
+        case follow
+        /// Two locks are alive and this node's gives way. End the session, then `follow`.
+        case yield
+    }
+
+    /// How far ahead another generation may be.
+    ///
+    /// No node has missed that many recoveries.
+    static let stepMax: UInt32 = 1 << 20
+    /// How far ahead a generation forced beside or after this one can be, with a margin.
+    private static let usualStepMax: UInt32 = 1 << 13
+    /// The minimum time between entering a generation and taking a larger step than that.
+    private static let largeStepInterval: Duration = .seconds(60)
+    /// The minimum time between two reports of another lock.
+    private static let reportInterval: Duration = .seconds(60)
+
+    private let configuration: LockConfiguration
+    /// A later generation that this node heard of during its start-up poll, and from whom.
+    private var deferred: (generation: UInt32, sender: NodeID)?
+    /// When this node last followed another node into a later generation.
+    private var followedAt: Instant?
+    /// When this node last reported another lock.
+    private var reportedAt: Instant?
+
+    init(configuration: LockConfiguration) { self.configuration = configuration }
+
+    /// Judges a message of `generation`.
+    ///
+    /// While a forced generation `isUnwritten`, nobody may hear of it. While the node `isPolling` after
+    /// its start, its own leader gets time to speak first.
+    mutating func admit(
+        _ message: LockMessage, of generation: UInt32, from sender: NodeID, view: QuorumView,
+        isUnwritten: Bool, isPolling: Bool, at now: Instant, emit: (LockEffect) -> Void
+    ) -> Action {
+        if isUnwritten, generation <= view.generation { return .drop }
+        if generation == view.generation { return .deliver }
+        if generation < view.generation {
+            return configuration.mutation.isOn(.heedsOldGenerations) ? .deliver : .redirect
+        }
+        guard !view.isHalted, isCredible(step: generation - view.generation, at: now) else {
+            return .drop
+        }
+        if view.hasQuorumContact {
+            guard case .redirect(sender?) = message else { return .drop }
+            return meetOtherLock(generation, leader: sender, view: view, at: now, emit: emit)
+        }
+        guard message.showsLock else { return .drop }
+        guard isPolling else { return .follow }
+        deferred = (max(generation, deferred?.generation ?? 0), sender)
+        return .drop
+    }
+
+    /// Returns the generation to follow after the start-up poll, unless the node's own is alive.
+    mutating func takeDeferred(
+        view: QuorumView, isUnwritten: Bool
+    ) -> (generation: UInt32, sender: NodeID)? {
+        guard let later = deferred.take(), !view.hasQuorumContact, !view.isHalted, !isUnwritten,
+            later.generation > view.generation
+        else { return nil }
+        return later
+    }
+
+    /// Records that the node has entered a later generation.
+    mutating func enterNewGeneration(isForcedHere: Bool, at now: Instant) {
+        deferred = nil
+        if !isForcedHere { followedAt = now }
+    }
+
+    /// Limits how fast the generation can rise.
+    ///
+    /// No quorum can be forced after the last generation, so a liar must need days to get there.
+    private func isCredible(step: UInt32, at now: Instant) -> Bool {
+        guard step <= Self.stepMax else { return false }
+        guard let followedAt else { return true }
+        let pause =
+            step <= Self.usualStepMax ? configuration.requestTimeout : Self.largeStepInterval
+        return now - followedAt >= pause
+    }
+
+    /// Handles a second live lock, as after operators forced a quorum in two partitions.
+    ///
+    /// Of two forced generations the later one stays. The first generation never gives way, because a
+    /// single member that lies could otherwise end it.
+    private mutating func meetOtherLock(
+        _ generation: UInt32, leader: NodeID, view: QuorumView, at now: Instant,
+        emit: (LockEffect) -> Void
+    ) -> Action {
+        let yields = view.generation > 1
+        let isReported = reportedAt.map { now - $0 < Self.reportInterval } ?? false
+        if yields || !isReported {
+            reportedAt = now
+            emit(.otherLock(leader, generation: generation, isEntered: yields))
+        }
+        return yields ? .yield : .drop
+    }
+}

@@ -1,0 +1,240 @@
+import Model
+import Raft
+
+/// Why a member objects to a new quorum on another node.
+enum LockRecoveryObjection: UInt8, Sendable, CaseIterable {
+    /// It is in contact with a majority of the voters.
+    case inTouch = 1
+    /// It is forcing a quorum itself, or should, because its log goes further.
+    case first = 2
+}
+
+/// Forces a new quorum on an operator's request, after a majority of the voters is lost for good.
+///
+/// One node cannot tell whether that is safe: the voters may have changed while it was down, or another
+/// operator may ask another node. So it runs a recovery poll and needs the consent of every reachable
+/// member. A node that consents gives up its own poll, so of two nodes that hear each other at most one
+/// goes ahead.
+struct QuorumRecovery: Sendable {
+    /// The next step of a recovery.
+    enum Action: Sendable {
+        case none
+        /// Send this question to these members.
+        case ask(LockMessage, [NodeID])
+        /// All have consented. Enter this generation, then call `write`.
+        case force(ForcedGeneration)
+    }
+
+    private struct Poll: Sendable {
+        /// The tasks that the new generation starts with.
+        let known: LockRecovery
+        /// Answers repeat it, so that answers to an earlier poll do not count.
+        let number: UInt64
+        var consenting: Set<NodeID> = []
+        var roundCount = 0
+        /// When the next round starts.
+        var due: Instant
+    }
+
+    /// How often a member that does not answer is asked.
+    static let roundsMax = 4
+    /// How long a voter may know no leader and send no Raft message before it counts as having lost
+    /// its vote, because its disk has lost the log or is a copy.
+    static let idleVoterTimeout: Duration = .seconds(60)
+    /// For how many rounds of asking all voters the last answer of one voter counts.
+    ///
+    /// One answer may be lost. A voter that is silent for longer may follow a leader not heard here.
+    private static let idleVoterRounds = 2
+
+    private let configuration: LockConfiguration
+    private var poll: Poll?
+    /// A forced generation that is not on disk yet.
+    private var unwritten: (generation: ForcedGeneration, ticket: LockTicket)?
+    /// The voters that answer but know no leader: when each said so first without a long gap, and last.
+    ///
+    /// Empty while this node is in contact with a quorum.
+    private var idleVoters: [NodeID: (since: Instant, last: Instant)] = [:]
+
+    init(configuration: LockConfiguration) { self.configuration = configuration }
+
+    // MARK: This node's poll
+
+    /// Starts a poll; call `advance` next.
+    ///
+    /// Refuses, and returns `false`, if a quorum is alive.
+    mutating func begin(
+        with known: LockRecovery, view: QuorumView, using random: inout SeededGenerator,
+        at now: Instant, emit: (LockEffect) -> Void
+    ) -> Bool {
+        guard mayForce(view: view, emit: emit) else { return false }
+        poll = Poll(known: known, number: random.next(), due: now)
+        return true
+    }
+
+    /// Forces the generation if all reachable members have consented, or asks again when it is time.
+    mutating func advance(
+        view: QuorumView, log: ReplicatedLog, using random: inout SeededGenerator, at now: Instant,
+        emit: (LockEffect) -> Void
+    ) -> Action {
+        guard let current = poll else { return .none }
+        let awaited = view.members.reachablePeers.filter { !current.consenting.contains($0) }
+        guard let first = awaited.first else {
+            poll = nil
+            return force(with: current.known, view: view, log: log, using: &random, emit: emit)
+        }
+        guard current.due <= now else { return .none }
+        guard current.roundCount < Self.roundsMax else {
+            abort(because: .silent(first), emit: emit)
+            return .none
+        }
+        poll?.roundCount += 1
+        poll?.due = now + configuration.requestTimeout
+        return .ask(.wouldRecover(current.number, logEnd: view.logEnd), awaited)
+    }
+
+    /// Handles a member's answer.
+    ///
+    /// Returns whether it was a consent; call `advance` then.
+    mutating func receiveAnswer(
+        to number: UInt64, _ objection: LockRecoveryObjection?, from sender: NodeID,
+        emit: (LockEffect) -> Void
+    ) -> Bool {
+        guard poll?.number == number else { return false }
+        switch objection {
+        case nil: poll?.consenting.insert(sender)
+        case .inTouch: abort(because: .inTouch(sender), emit: emit)
+        case .first: abort(because: .survivor(sender), emit: emit)
+        }
+        return objection == nil
+    }
+
+    /// Gives up a poll, or a forced generation that no other node has heard of yet.
+    mutating func abort(because reason: LockRecoveryHindrance, emit: (LockEffect) -> Void) {
+        guard poll != nil || unwritten != nil else { return }
+        poll = nil
+        unwritten = nil
+        emit(.recoveryRefused(reason))
+    }
+
+    /// Writes a forced generation to disk.
+    ///
+    /// It takes effect only once it is durable.
+    mutating func write(
+        _ forced: ForcedGeneration, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
+    ) {
+        unwritten = (forced, writes.persist(forced.writes, emit: emit))
+    }
+
+    /// Returns the forced generation if this write has made it durable.
+    mutating func didPersist(upTo ticket: LockTicket) -> ForcedGeneration? {
+        guard let awaited = unwritten?.ticket, awaited <= ticket else { return nil }
+        return unwritten.take()?.generation
+    }
+
+    // MARK: Another node's poll
+
+    /// Answers a node whose log ends at `end`.
+    ///
+    /// Consent aborts this node's own recovery.
+    mutating func answerPoll(
+        of sender: NodeID, logEnd end: RaftLogEnd, view: QuorumView,
+        ownRefusal: LockRecoveryHindrance?, emit: (LockEffect) -> Void
+    ) -> LockRecoveryObjection? {
+        if view.hasQuorumContact { return .inTouch }
+        let ranksHigher = view.logEnd > end || view.logEnd == end && view.id < sender
+        if !view.isHalted, ranksHigher, poll != nil || ownRefusal == nil { return .first }
+        abort(because: .survivor(sender), emit: emit)
+        return nil
+    }
+
+    // MARK: Idle voters
+
+    /// Records whether a member that was asked for the leader could name one.
+    mutating func redirected(
+        by member: NodeID, to leader: NodeID?, voters: [NodeID], at now: Instant
+    ) {
+        guard voters.contains(member), leader == nil else { return markActive(member) }
+        let since = idleSince(member, voterCount: voters.count, at: now)
+        idleVoters[member] = (since ?? now, now)
+    }
+
+    /// Records that a member takes part in the log.
+    mutating func markActive(_ member: NodeID) { idleVoters[member] = nil }
+
+    /// Forgets all idle voters if a quorum is alive.
+    mutating func checkQuorum(view: QuorumView) {
+        if view.hasQuorumContact { idleVoters = [:] }
+    }
+
+    // MARK: Queries
+
+    /// Whether a forced generation is waiting for the disk.
+    ///
+    /// The node sends nothing meanwhile.
+    var isWriting: Bool { unwritten != nil }
+
+    /// When the poll's next round starts.
+    var due: Instant? { poll?.due }
+
+    /// How many voters have answered that they know no leader.
+    var idleVoterCount: Int { idleVoters.count }
+
+    /// Why an operator may not force a quorum on this node, as far as it can tell without a poll.
+    ///
+    /// The surviving voter with the smallest ID must do it. If no voter survives, the member with the
+    /// smallest ID must.
+    func refusal(
+        view: QuorumView, isPermanentNonVoter: Bool, isBehind: Bool, at now: Instant
+    ) -> LockRecoveryHindrance? {
+        guard view.generation <= .max - ForcedGeneration.lostLogStep - ForcedGeneration.spread
+        else { return .noGenerationLeft }
+        guard !isPermanentNonVoter || view.members.reachablePeers.isEmpty else { return .lostLog }
+        let voters = view.voters
+        let isVoter = view.isVoter && voters.contains(view.id)
+        let present = voters.filter { voter in
+            let since = idleSince(voter, voterCount: voters.count, at: now)
+            let isIdle = since.map { now - $0 >= Self.idleVoterTimeout } ?? false
+            // Only a voter with a complete log would get Raft messages from an active one.
+            return view.members.isReachable(voter) && !(isIdle && isVoter && !isBehind)
+        }
+        // A reachable majority is of no use if its voters have lost committed entries.
+        guard present.count <= voters.count / 2 || isVoter && isBehind else {
+            return .voters(inReach: present.count, of: voters.count)
+        }
+        let first = present.first ?? view.members.all.first(where: \.isInReach)?.id ?? view.id
+        return first == view.id ? nil : .survivor(first)
+    }
+
+    // MARK: Helpers
+
+    private func mayForce(view: QuorumView, emit: (LockEffect) -> Void) -> Bool {
+        guard view.hasQuorumContact || view.isHalted else { return true }
+        emit(.recoveryRefused(.inTouch(view.id)))
+        return false
+    }
+
+    private func force(
+        with known: LockRecovery, view: QuorumView, log: ReplicatedLog,
+        using random: inout SeededGenerator, emit: (LockEffect) -> Void
+    ) -> Action {
+        let number = ForcedGeneration.drawNumber(after: log, known: known, using: &random)
+        guard mayForce(view: view, emit: emit) else { return .none }
+        guard let number else {
+            emit(.recoveryRefused(.noGenerationLeft))
+            return .none
+        }
+        return .force(
+            ForcedGeneration(
+                number: number, voter: view.id, known: known, lost: log.table,
+                configuration: configuration))
+    }
+
+    /// Since when a voter has known no leader, if its last answer is recent.
+    ///
+    /// The voters are asked in turn, one per request timeout.
+    private func idleSince(_ voter: NodeID, voterCount: Int, at now: Instant) -> Instant? {
+        let age = configuration.requestTimeout * (Self.idleVoterRounds * voterCount)
+        guard let idle = idleVoters[voter], now - idle.last <= age else { return nil }
+        return idle.since
+    }
+}

@@ -1,0 +1,291 @@
+import Model
+import Raft
+
+/// Keeps a voter whose disk was rolled back from electing a leader that lacks committed entries.
+///
+/// Raft assumes that a disk keeps what it has confirmed. A voter restored from a backup and a voter that
+/// lags can form a majority without some committed entries, and would grant tasks that are still held.
+/// So a starting node polls the other members, and neither campaigns nor votes meanwhile. It learns:
+///
+/// - **Commit watermarks**, which are commit indexes signed by a leader. Every member stores the highest
+///   one. A log that ends below it must not lead.
+/// - **Log ends** of the voters. A watermark is signed after its commit and may never have left its
+///   leader, but the voters' logs hold those entries anyway. They may also hold uncommitted entries, so a
+///   log end proves nothing about this disk and is not stored. It counts for one lease after the start,
+///   which bounds the delay that a liar, or a dead node with the longest log, can cause.
+struct RollbackGuard: Sendable {
+    /// What to do with a Raft message.
+    enum Screening: Sendable {
+        case deliver
+        case drop
+        /// The sender campaigns with a log below the watermark. Send it the watermark.
+        case dropAndSendWatermark
+    }
+
+    /// The progress of the check after a start.
+    ///
+    /// It only moves forward.
+    private enum Phase: Sendable {
+        /// The node asks the other members, and neither campaigns nor votes.
+        case polling(until: Instant, asked: Set<NodeID>, reason: PollReason)
+        /// The poll is over, but it is not yet certain whether this disk has lost entries.
+        case verifying
+        case settled
+    }
+
+    private enum PollReason: Sendable {
+        /// The disk may be older than the node's promises.
+        case restart
+        /// The same for the only voter. The poll ends early if the first member list has no peer.
+        case soleVoterRestart
+        /// A new key has promised nothing, but its disk comes from another machine.
+        case movedDisk
+    }
+
+    /// The first lease after a start, during which any member is heard.
+    ///
+    /// Any member may have become a voter since this node's log was written. Within that time a leader
+    /// repairs the log, so a member that lies cannot hold up a voter for longer. The period is
+    /// independent of `Phase`: it can end before, with or after the poll.
+    private struct GracePeriod: Sendable {
+        let until: Instant
+        /// The longest log that another node has reported.
+        var furthestLogEnd: RaftLogEnd?
+        var relayedSigners: Set<NodeID> = []
+    }
+
+    /// How many request timeouts the poll lasts.
+    static let pollTimeouts = 2
+
+    private let mutation: LockMutation?
+    private var phase = Phase.settled
+    private var grace: GracePeriod?
+    /// The highest watermark that a known voter has signed.
+    private(set) var watermark: LockFloor?
+    /// Watermarks of members that are not known to vote, one each.
+    ///
+    /// They only affect elections.
+    private var unproven: [NodeID: LockFloor] = [:]
+
+    /// Restores the watermark and starts the poll.
+    ///
+    /// A node with a new key, or one that bootstraps the cluster, cannot have forgotten a promise. All
+    /// others poll, including non-voters: their disk may be older than their vote.
+    init(
+        configuration: LockConfiguration, restored: DurableImage, log: ReplicatedLog,
+        hasNewKey: Bool, isMovedSoleVoter: Bool, at now: Instant
+    ) throws(CodecError) {
+        mutation = configuration.mutation
+        if let row = restored.value(of: LockFloor.key, in: .session) {
+            let stored = try LockFloor(decoding: row)
+            if stored.mark.generation == log.generation { watermark = stored }
+        }
+        let isRestart = !log.needsBootstrap && !hasNewKey
+        let lease = max(configuration.leaseLength, log.table.leaseLength)
+        let leaseEnd = now + LockConfiguration.leaderLease(lease)
+        if isRestart { grace = GracePeriod(until: leaseEnd) }
+        if isMovedSoleVoter {
+            phase = .polling(until: leaseEnd, asked: [], reason: isRestart ? .restart : .movedDisk)
+        } else if isRestart {
+            let isSoleVoter = log.engine.members.voters == [log.engine.id]
+            phase = .polling(
+                until: now + configuration.requestTimeout * Self.pollTimeouts, asked: [],
+                reason: isSoleVoter ? .soleVoterRestart : .restart)
+        }
+    }
+
+    // MARK: The poll
+
+    /// Handles a new member list, and returns the members to poll, sorted.
+    mutating func membersChanged(_ members: MemberDirectory) -> [NodeID] {
+        guard case .polling(let until, let asked, var reason) = phase else { return [] }
+        if reason == .soleVoterRestart {
+            guard members.hasPeers else {
+                phase = .verifying
+                return []
+            }
+            reason = .restart
+        }
+        let new = members.reachablePeers.filter { !asked.contains($0) }
+        phase = .polling(until: until, asked: asked.union(new), reason: reason)
+        return new
+    }
+
+    /// Ends the poll if its time is up, and returns whether it did.
+    mutating func endPollIfDue(at now: Instant) -> Bool {
+        guard case .polling(let until, _, let reason) = phase, until <= now else { return false }
+        phase = reason == .movedDisk ? .settled : .verifying
+        return true
+    }
+
+    /// Ends the grace period if its time is up.
+    mutating func endGraceIfDue(view: QuorumView, at now: Instant, emit: (LockEffect) -> Void) {
+        guard let until = grace?.until, until <= now else { return }
+        grace = nil
+        verifyLog(view: view, emit: emit)
+        // A node that knows no other voter cannot tell whether it still is the only one.
+        if !view.knowsNoOtherVoter { unproven = [:] }
+    }
+
+    /// Emits `logBehind` once it is certain that this voter's disk has lost entries.
+    ///
+    /// A node that was down may have been replaced as a voter, which it learns when it renews its
+    /// lease. If it hears no leader for a whole lease, it must assume that it still votes.
+    mutating func verifyLog(view: QuorumView, emit: (LockEffect) -> Void) {
+        guard case .verifying = phase else { return }
+        // A node that does not vote is not expected to have the log.
+        let isLacking = isBehind(view.logEnd) && view.isVoter
+        let knowsVoters = view.hasReportedVoters || grace == nil
+        guard !isLacking || knowsVoters && !view.hearsLeader else { return }
+        phase = .settled
+        if isLacking, view.voters.contains(view.id) { emit(.logBehind) }
+    }
+
+    /// Records how far another node's log goes.
+    mutating func receive(logEnd: RaftLogEnd, from sender: NodeID, view: QuorumView) {
+        guard grace != nil, view.voters.contains(sender) || view.members[sender] != nil else {
+            return
+        }
+        let furthest = max(logEnd, grace?.furthestLogEnd ?? logEnd)
+        grace?.furthestLogEnd = furthest
+    }
+
+    /// Drops everything that was known about the log of an earlier generation.
+    mutating func enterNewGeneration() {
+        phase = .settled
+        grace = nil
+        watermark = nil
+        unproven = [:]
+    }
+
+    // MARK: Watermarks
+
+    /// Asks for the signature of a received watermark to be checked, if the watermark would count.
+    mutating func receive(
+        unchecked heard: LockFloor, from sender: NodeID, view: QuorumView,
+        emit: (LockEffect) -> Void
+    ) {
+        if sender != heard.signer, view.members[heard.signer] != nil {
+            grace?.relayedSigners.insert(heard.signer)
+        }
+        guard isHigher(heard, view: view),
+            view.isKnownVoter(heard.signer) || countsUnproven(heard, view: view)
+        else { return }
+        emit(.checkFloor(heard))
+    }
+
+    /// Accepts a watermark whose signature is valid.
+    ///
+    /// Only a voter's is stored.
+    mutating func accept(
+        _ checked: LockFloor, view: QuorumView, writes: inout LockWriteQueue,
+        emit: (LockEffect) -> Void
+    ) {
+        guard isHigher(checked, view: view) else { return }
+        if view.isKnownVoter(checked.signer) {
+            watermark = checked
+            writes.overwrite(row: LockFloor.key, with: checked.encoded, emit: emit)
+        } else if countsUnproven(checked, view: view) {
+            unproven[checked.signer] = checked
+        }
+    }
+
+    /// Accepts the unproven watermarks whose signers have turned out to be voters.
+    mutating func votersChanged(
+        view: QuorumView, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
+    ) {
+        for signer in unproven.keys.sorted() where view.isKnownVoter(signer) {
+            guard let proven = unproven.removeValue(forKey: signer) else { continue }
+            accept(proven, view: view, writes: &writes, emit: emit)
+        }
+    }
+
+    // MARK: Elections
+
+    /// Decides whether a Raft message may reach the engine, whose log ends at `own`.
+    func screen(_ content: RaftMessage.Content, logEnd own: RaftLogEnd) -> Screening {
+        switch content {
+        case .preVoteRequest(let index, let term), .voteRequest(let index, let term, _):
+            guard !mutation.isOn(.leadsBehind) else { return .deliver }
+            let candidate = RaftLogEnd(term: term, index: index)
+            if isBehind(candidate) { return .dropAndSendWatermark }
+            // Once this node's log is as long as the longest, the engine's own check is enough.
+            return isPolling || isOutdone(own) && isOutdone(candidate) ? .drop : .deliver
+        case .preVoteReply(isGranted: true), .voteReply(isGranted: true):
+            // The node may have learned what it lacks while it campaigned.
+            return mayLead(own) ? .deliver : .drop
+        case .timeoutNow: return mayLead(own) && !isPolling ? .deliver : .drop
+        default: return .deliver
+        }
+    }
+
+    /// The engine's deadline, postponed or dropped while this node may not campaign.
+    func deadline(of engine: RaftEngine) -> Instant? {
+        guard let due = engine.nextDeadline, engine.role != .leader else {
+            return engine.nextDeadline
+        }
+        if !mayLead(engine.logEnd) { return pollEnd }
+        return pollEnd.map { max($0, due) } ?? due
+    }
+
+    // MARK: Queries
+
+    var isPolling: Bool { pollEnd != nil }
+
+    /// The end of the poll or of the grace period, whichever comes first.
+    var nextDeadline: Instant? {
+        var next = pollEnd
+        next.bringForward(to: grace?.until)
+        return next
+    }
+
+    /// Whether a log that ends here lacks entries that are known to be committed.
+    func isBehind(_ end: RaftLogEnd) -> Bool {
+        var highest = watermark?.mark
+        for other in unproven.values { highest = max(highest ?? other.mark, other.mark) }
+        guard let highest, !mutation.isOn(.leadsBehind) else { return false }
+        return end.index < highest.index
+    }
+
+    /// Whether a log that ends here is shorter than one that was reported after the start.
+    ///
+    /// Hearing a leader does not change that: it may fail before its entries arrive.
+    func isOutdone(_ end: RaftLogEnd) -> Bool {
+        guard let furthest = grace?.furthestLogEnd, !mutation.isOn(.leadsBehind) else {
+            return false
+        }
+        return end < furthest
+    }
+
+    /// The members whose watermark another member has relayed; empty after the grace period.
+    var relayedSigners: Set<NodeID> { grace?.relayedSigners ?? [] }
+
+    /// The reachable members that seem to have led since this node's log was written, sorted.
+    ///
+    /// Each has signed a watermark that another member relayed, so one liar is not enough. They are
+    /// asked for the leader as voters are.
+    func laterLeaders(view: QuorumView) -> [NodeID] {
+        relayedSigners.filter { signer in
+            view.members.isReachable(signer) && !view.voters.contains(signer)
+                && unproven[signer].map { $0.mark.index > view.logEnd.index } ?? false
+        }.sorted()
+    }
+
+    // MARK: Helpers
+
+    private var pollEnd: Instant? {
+        if case .polling(let until, _, _) = phase { until } else { nil }
+    }
+
+    private func mayLead(_ end: RaftLogEnd) -> Bool { !isBehind(end) && !isOutdone(end) }
+
+    private func isHigher(_ other: LockFloor, view: QuorumView) -> Bool {
+        other.mark.generation == view.generation && other.mark > watermark?.mark ?? .zero
+    }
+
+    /// Whether a watermark counts for elections although its signer is not known to vote.
+    private func countsUnproven(_ other: LockFloor, view: QuorumView) -> Bool {
+        grace != nil && view.members[other.signer] != nil
+            && other.mark > unproven[other.signer]?.mark ?? .zero
+    }
+}

@@ -1,0 +1,51 @@
+import Model
+import Raft
+
+/// Carries the questions and answers of `RollbackGuard`.
+extension LockNode {
+    /// Asks members for their commit watermark and log end.
+    ///
+    /// Only known voters are asked over a stream. A stream to every member would cost a starting
+    /// cluster one handshake for each pair of nodes.
+    func pollForRollback(_ nodes: [NodeID], emit: (LockEffect) -> Void) {
+        for node in nodes {
+            let isVoter = voters.contains(node)
+            send(.askFloor, to: node, via: isVoter ? .stream : .datagram, emit: emit)
+            // The voter may have asked before this node was up.
+            if isVoter { sendLogEnd(to: node, emit: emit) }
+        }
+    }
+
+    mutating func rollbackDeadlineReached(at now: Instant, emit: (LockEffect) -> Void) {
+        if rollback.endPollIfDue(at: now) {
+            followDeferredGeneration(at: now, emit: emit)
+            rollback.verifyLog(view: view, emit: emit)
+        }
+        rollback.endGraceIfDue(view: view, at: now, emit: emit)
+    }
+
+    /// Sends this leader's new watermark to the other voters.
+    ///
+    /// Other members get it when they renew.
+    mutating func watermarkSigned(_ watermark: LockFloor, emit: (LockEffect) -> Void) {
+        rollback.accept(watermark, view: view, writes: &writes, emit: emit)
+        for voter in log.engine.members.voters where voter != id {
+            sendWatermark(to: voter, emit: emit)
+        }
+    }
+
+    func sendWatermark(to node: NodeID, via channel: Channel = .stream, emit: (LockEffect) -> Void)
+    {
+        guard let watermark = rollback.watermark else { return }
+        send(.floor(watermark), to: node, via: channel, emit: emit)
+    }
+
+    /// Tells a node how far this log goes, if this node could lead with it.
+    ///
+    /// Entries that are not durable yet count too: the asker may have acknowledged them before its
+    /// restart.
+    func sendLogEnd(to node: NodeID, via channel: Channel = .stream, emit: (LockEffect) -> Void) {
+        guard log.engine.mayCampaign, !isSuspended else { return }
+        send(.logEnd(log.engine.logEnd), to: node, via: channel, emit: emit)
+    }
+}

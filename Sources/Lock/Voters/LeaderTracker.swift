@@ -1,0 +1,131 @@
+import Model
+import Raft
+
+/// Tracks who votes and who leads.
+///
+/// The node's own log may be missing or outdated, so the tracker also keeps what leaders report.
+struct LeaderTracker: Sendable {
+    private let id: NodeID
+    /// The voters that a leader named in its latest answer to a renewal.
+    private(set) var reportedVoters: [NodeID] = []
+    /// Whether that leader does not replicate to this node, so that its report is newer than the log.
+    private var isLogOutdated = false
+    /// The voters in the latest `votersChanged` effect.
+    private var announcedVoters: [NodeID] = []
+    /// The leader according to replies and redirects.
+    private var hint: NodeID?
+    /// A node to ask once if no leader is known.
+    ///
+    /// Streams to it are already open.
+    private var firstContact: NodeID?
+    /// Whether the election timeout has passed, even if this node may not campaign.
+    private var isLeaderSilent = false
+
+    init(id: NodeID) { self.id = id }
+
+    // MARK: Events
+
+    /// Notes whether the leader is overdue.
+    ///
+    /// A node that may not campaign must stop trusting it too.
+    mutating func checkLeader(of engine: RaftEngine, at now: Instant) {
+        isLeaderSilent = engine.role != .leader && engine.nextDeadline.map { $0 <= now } ?? false
+    }
+
+    /// Records a sign that `node` leads.
+    mutating func assumeLeader(_ node: NodeID) { hint = node }
+
+    /// Drops the hint after a timeout.
+    ///
+    /// The node that was asked may be gone or know nothing.
+    mutating func forgetLeader() { hint = nil }
+
+    /// Sets the node to ask first while no leader is known.
+    mutating func setFirstContact(_ node: NodeID?) { firstContact = node }
+
+    /// The engine has learned of a leader, which therefore replicates to this node.
+    mutating func engineFollows(_ leader: NodeID) {
+        hint = leader
+        isLogOutdated = false
+    }
+
+    /// The log has received a change of members.
+    mutating func logMembersChanged() { isLogOutdated = false }
+
+    /// Drops the hint if it names a member that is dead or has left.
+    mutating func membersChanged(_ members: MemberDirectory) {
+        if let node = hint, members[node]?.isInReach == false { hint = nil }
+    }
+
+    /// Handles a redirect.
+    ///
+    /// Returns whether it names another node that is worth asking.
+    mutating func redirected(by sender: NodeID, to leader: NodeID?) -> Bool {
+        if hint == sender { hint = nil }
+        guard let leader, leader != sender, leader != id else { return false }
+        hint = leader
+        return true
+    }
+
+    /// Records the voters that `leader` named when it renewed the lease.
+    mutating func leaderReported(_ voters: [NodeID], leader: NodeID, engine: RaftEngine) {
+        hint = leader
+        reportedVoters = voters
+        // A learner does not notice when its leader goes silent.
+        isLogOutdated = !engine.members.isVoter(id) || engine.leader != leader || isLeaderSilent
+    }
+
+    /// Forgets what the leaders of an earlier generation reported.
+    mutating func enterNewGeneration() {
+        reportedVoters = []
+        isLogOutdated = false
+        hint = nil
+    }
+
+    /// Emits `votersChanged` if the voters differ from those announced last.
+    mutating func announceVoters(_ members: RaftMembers, emit: (LockEffect) -> Void) {
+        let voters = voters(members)
+        guard voters != announcedVoters else { return }
+        announcedVoters = voters
+        emit(.votersChanged(voters))
+    }
+
+    /// Picks a node that may know the leader, for when this node knows none.
+    ///
+    /// It prefers the voters and `laterLeaders`: a random one that was not `asked` yet, and then each
+    /// in turn. If none of them is reachable, it picks any member.
+    mutating func pickContact(
+        laterLeaders: [NodeID], asked: [NodeID], view: QuorumView,
+        using random: inout SeededGenerator
+    ) -> NodeID? {
+        if let contact = firstContact.take(), view.members.isReachable(contact) { return contact }
+        let known = view.voters.filter { $0 != id && view.members.isReachable($0) } + laterLeaders
+        guard !known.isEmpty else {
+            return view.members.reachablePeers.randomElement(using: &random)
+        }
+        return known.filter { !asked.contains($0) }.randomElement(using: &random)
+            ?? asked.first(where: known.contains)
+    }
+
+    // MARK: Queries
+
+    /// The voters by the newest source, sorted.
+    func voters(_ members: RaftMembers) -> [NodeID] {
+        isLogOutdated && !reportedVoters.isEmpty ? reportedVoters : loggedVoters(members)
+    }
+
+    /// The voters by this node's log, or by a leader's report if the log does not name this node.
+    func loggedVoters(_ members: RaftMembers) -> [NodeID] {
+        reportedVoters.isEmpty || members.everyone.contains(id) ? members.voters : reportedVoters
+    }
+
+    /// The leader.
+    ///
+    /// The engine's opinion counts only while this node is an active voter.
+    func leader(of engine: RaftEngine, isSuspended: Bool) -> NodeID? {
+        engine.members.isVoter(id) && !isSuspended && hearsLeader(of: engine) ? engine.leader : hint
+    }
+
+    /// Whether the engine knows a leader that is not overdue.
+    func hearsLeader(of engine: RaftEngine) -> Bool { engine.leader != nil && !isLeaderSilent }
+}

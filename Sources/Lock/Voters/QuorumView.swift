@@ -1,0 +1,93 @@
+import Model
+import Raft
+
+/// A read-only snapshot of what this node knows about voters and leader, for components to decide on.
+///
+/// It holds neither the log nor the table, so it never causes a copy of them. Make a new one for each
+/// call, because any step of the engine can make it stale.
+struct QuorumView {
+    /// How far an unknown sender's term may be ahead.
+    ///
+    /// No node has missed that many elections.
+    static let termStepMax: UInt64 = 1 << 20
+
+    let id: NodeID
+    let members: MemberDirectory
+    let generation: UInt32
+    let logEnd: RaftLogEnd
+    let leader: NodeID?
+    let isLeader: Bool
+    /// Whether the engine knows a leader that is not overdue.
+    let hearsLeader: Bool
+    /// Whether another machine has this node's identity.
+    let isHalted: Bool
+    private let hasSession: Bool
+    private let isLogUnreadable: Bool
+    private let logMembers: RaftMembers
+    private let tracker: LeaderTracker
+    private let mutation: LockMutation?
+
+    init(
+        log: ReplicatedLog, tracker: LeaderTracker, members: MemberDirectory, hasSession: Bool,
+        isHalted: Bool, isSuspended: Bool, mutation: LockMutation?
+    ) {
+        id = log.engine.id
+        generation = log.generation
+        logEnd = log.engine.logEnd
+        logMembers = log.engine.members
+        isLogUnreadable = log.isUnreadable
+        leader = tracker.leader(of: log.engine, isSuspended: isSuspended)
+        isLeader = log.engine.role == .leader && !isSuspended
+        hearsLeader = tracker.hearsLeader(of: log.engine)
+        self.tracker = tracker
+        self.members = members
+        self.hasSession = hasSession
+        self.isHalted = isHalted
+        self.mutation = mutation
+    }
+
+    /// The voters by the newest source, sorted.
+    var voters: [NodeID] { tracker.voters(logMembers) }
+
+    /// Whether this node votes according to its own log.
+    var isVoter: Bool { logMembers.isVoter(id) }
+
+    /// Whether a leader has told this node who votes.
+    var hasReportedVoters: Bool { !tracker.reportedVoters.isEmpty }
+
+    var knowsNoOtherVoter: Bool { tracker.loggedVoters(logMembers).allSatisfy { $0 == id } }
+
+    /// Whether `node` votes according to this node's log or to a leader's report.
+    ///
+    /// A node that lost its vote may never have been told, so its log still names the old voters.
+    func isKnownVoter(_ node: NodeID) -> Bool {
+        tracker.loggedVoters(logMembers).contains(node) || tracker.reportedVoters.contains(node)
+    }
+
+    /// Whether a lease or a leader shows that a majority of this generation's voters is alive.
+    var hasQuorumContact: Bool {
+        guard !mutation.isOn(.recoversWhileInTouch) else { return false }
+        return hasSession || isLeader || !isLogUnreadable && isVoter && hearsLeader
+    }
+
+    /// Whether a Raft message from `sender` is trusted.
+    ///
+    /// Normally only members of the log are. A node without a leader must also hear unknown senders,
+    /// because its log may be older than their votes. They must not push it to the last term, in which
+    /// no leader can ever be elected.
+    func trusts(_ sender: NodeID, term: UInt64, engine: RaftEngine, isPolling: Bool) -> Bool {
+        // Voters of a lost generation are unknown in the next one, so this mutant must trust them.
+        if mutation.isOn(.heedsOldGenerations) { return true }
+        return engine.names(sender) || tracker.reportedVoters.contains(sender) || leader == sender
+            || !knowsAllVoters(isPolling: isPolling) && term <= engine.term + Self.termStepMax
+    }
+
+    /// Whether no voter can stay unknown to this node for long.
+    private func knowsAllVoters(isPolling: Bool) -> Bool {
+        if isLeader { return true }
+        guard isVoter else { return hasSession && hasReportedVoters }
+        // A voter relies on its leader: without one it may have to elect a node that it does not know.
+        // Just after its start it listens to the other voters first, if there are any.
+        return hearsLeader || isPolling && !knowsNoOtherVoter
+    }
+}

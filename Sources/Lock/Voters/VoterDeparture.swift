@@ -1,0 +1,94 @@
+import Model
+
+/// Gives up this node's vote before the node leaves the cluster.
+struct VoterDeparture: Sendable {
+    /// The next step of a departure.
+    enum Action: Sendable {
+        case none
+        /// Transfer leadership; the next leader is asked for the rest. Without a successor, `resign`.
+        case transferLeadership
+        /// As the leader, choose voters without this node.
+        case resign
+        /// Ask the leader to choose voters without this node.
+        case askLeader
+    }
+
+    private enum State: Sendable {
+        case staying
+        /// Counts the attempts to transfer leadership.
+        case leaving(transfers: Int)
+        case left
+    }
+
+    /// How often a leader tries to transfer leadership before it removes itself as the leader.
+    private static let transfersMax = 3
+
+    private let retryInterval: Duration
+    private var state = State.staying
+    /// When `advance` should be called again.
+    private(set) var due: Instant?
+    /// The node that was asked last.
+    ///
+    /// Its redirect is trusted.
+    private(set) var contact: NodeID?
+
+    init(retryInterval: Duration) { self.retryInterval = retryInterval }
+
+    /// Starts the departure, or makes its next step due at once.
+    mutating func begin(at now: Instant) {
+        due = now
+        if case .staying = state { state = .leaving(transfers: 0) }
+    }
+
+    /// Finishes if the vote is gone or no peer could take it.
+    ///
+    /// Otherwise returns the next step.
+    mutating func advance(
+        view: QuorumView, areMembersCommitted: Bool, at now: Instant, emit: (LockEffect) -> Void
+    ) -> Action {
+        guard case .leaving(let transfers) = state else { return .none }
+        let hasNoVote = !view.isVoter && !view.isLeader && areMembersCommitted
+        if hasNoVote || view.members.reachablePeers.isEmpty {
+            finish(emit: emit)
+            return .none
+        }
+        due = now + retryInterval
+        guard view.isLeader else { return .askLeader }
+        guard transfers < Self.transfersMax else { return .resign }
+        state = .leaving(transfers: transfers + 1)
+        return .transferLeadership
+    }
+
+    /// Records which node was asked to remove this one.
+    mutating func didAsk(_ node: NodeID) { contact = node }
+
+    /// Handles a confirmation that the vote is gone.
+    ///
+    /// Only a voter or the leader is trusted.
+    mutating func confirmed(by sender: NodeID, view: QuorumView, emit: (LockEffect) -> Void) {
+        guard case .leaving = state, view.voters.contains(sender) || view.leader == sender else {
+            return
+        }
+        finish(emit: emit)
+    }
+
+    /// Cancels the departure and ignores late confirmations.
+    ///
+    /// Returns `false` if it is too late.
+    mutating func cancel() -> Bool {
+        guard !hasLeft else { return false }
+        self = VoterDeparture(retryInterval: retryInterval)
+        return true
+    }
+
+    /// Whether the node has given up its vote and may leave.
+    var hasLeft: Bool {
+        if case .left = state { true } else { false }
+    }
+
+    private mutating func finish(emit: (LockEffect) -> Void) {
+        state = .left
+        due = nil
+        emit(.leftVoters)
+    }
+}
