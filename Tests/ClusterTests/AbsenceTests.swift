@@ -12,7 +12,7 @@ import Testing
     @Test(arguments: [10, 100, 1_000])
     func `all nodes together ask for a task less than once a second`(nodeCount: Int) {
         let perSecond = (0..<nodeCount).reduce(0.0) {
-            $0 + Duration.seconds(1) / Node.absenceRest(atPlace: $1)
+            $0 + Duration.seconds(1) / Scheduler.absenceDelay(atPlace: $1)
         }
         #expect(perSecond < 1)
     }
@@ -40,9 +40,12 @@ import Testing
         let asked = (pair.claimCounts[0] ?? 0) - before
         #expect((10...21).contains(asked))
         let holder = pair.nodes[1].id
-        let held = try #require(pair.nodes[0].table.record(AbsenceTests.task)?.latestAttempt)
+        let record = try #require(pair.nodes[0].table.record(AbsenceTests.task))
+        let held = try #require(record.latestAttempt)
         func rest() -> Duration {
-            pair.nodes[0].rest(awaiting: holder, held.token, with: AbsenceTests.task)
+            let node = pair.nodes[0]
+            return node.scheduler.absenceDelay(
+                of: record, heldBy: holder, held.token, node.membership)
         }
         #expect(rest() > .zero)
         pair.tell(0, .request(RequestID(51), .forget(holder)))

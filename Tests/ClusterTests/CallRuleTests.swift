@@ -71,10 +71,10 @@ import Testing
     @Test func `commands are taken up to their bound, and not one more`() throws {
         var (rig, id) = try running()
         let call = Call(number: 1, container: id, holder: rig.node.id)
-        for _ in 0..<Node.callQueriesMax { _ = rig.ask(.call(call, .close)) }
+        for _ in 0..<TaskQueries.execsMax { _ = rig.ask(.call(call, .close)) }
         let one = rig.ask(.call(call, .close))
         #expect(rig.refusal(of: one)?.code == .overloaded)
-        #expect(rig.called.count == Node.callQueriesMax)
+        #expect(rig.called.count == TaskQueries.execsMax)
     }
 
     @Test func `messages about calls come back from their bytes`() throws {

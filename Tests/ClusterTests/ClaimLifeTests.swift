@@ -59,7 +59,7 @@ import Testing
         let made = rig.submit(spec(.rerun), id: ClaimLifeTests.task)
         let id = try #require(made)
         rig.step(.container(id, .created))
-        for signal in 1...Int32(Holding.signalsMax + 1) {
+        for signal in 1...Int32(Allocation.signalsMax + 1) {
             let request = rig.ask(.signal(ClaimLifeTests.task, signal))
             guard case .accepted? = rig.replies[request] else {
                 Issue.record("signal \(signal) was not accepted")
@@ -68,10 +68,10 @@ import Testing
         }
         #expect(!rig.wasTold(id, .signal(1)))
         rig.step(.container(id, .started))
-        for signal in 1...Int32(Holding.signalsMax) {
+        for signal in 1...Int32(Allocation.signalsMax) {
             #expect(rig.wasTold(id, .signal(signal)))
         }
-        #expect(!rig.wasTold(id, .signal(Int32(Holding.signalsMax + 1))))
+        #expect(!rig.wasTold(id, .signal(Int32(Allocation.signalsMax + 1))))
     }
 
     @Test func `a signal to a node that is gone is refused, and a cancel is not`() throws {
@@ -291,7 +291,8 @@ import Testing
         rig.hear(
             AttemptRow(token: token, session: SessionID(3), node: other, phase: .lost),
             of: ClaimLifeTests.task)
-        #expect(!rig.node.stealer.isAsking && rig.creates(of: ClaimLifeTests.task).isEmpty)
+        #expect(
+            !rig.node.scheduler.stealer.isAsking && rig.creates(of: ClaimLifeTests.task).isEmpty)
         let denial = LockDenial.heldBy(other, token, retryAfter: .seconds(120))
         rig.lockSays(.denied(ClaimLifeTests.task, denial))
         rig.run(for: .seconds(1))
@@ -326,7 +327,7 @@ import Testing
     @Test func `a container that is never made does not keep its task, but its room`() throws {
         var rig = try NodeRig()
         let id = try hang(in: &rig)
-        rig.run(for: Node.makeTimeMax - .seconds(1))
+        rig.run(for: ContainerSupervisor.creationTimeMax - .seconds(1))
         #expect(rig.node.task(ClaimLifeTests.task)?.state == .claimed)
         rig.run(for: .seconds(120))
         let status = try #require(rig.node.task(ClaimLifeTests.task))
@@ -349,7 +350,7 @@ import Testing
         var rig = try NodeRig()
         let id = try hang(in: &rig)
         _ = rig.ask(.cancel(ClaimLifeTests.task))
-        rig.run(for: Node.unmadeEndTimeMax - .seconds(1))
+        rig.run(for: ContainerSupervisor.abortTimeMax - .seconds(1))
         #expect(rig.node.task(ClaimLifeTests.task)?.state.isTerminal == false)
         rig.run(for: .seconds(2))
         let status = try #require(rig.node.task(ClaimLifeTests.task))
@@ -372,7 +373,7 @@ import Testing
         rig.sleep(for: .seconds(30))
         rig.step(.deadlineReached)
         rig.run(for: .seconds(30))
-        #expect(rig.node.isLeaseHeld(at: rig.now))
+        #expect(rig.node.lock.holdsLease(at: rig.now))
     }
 
     private func hasLeft(_ rig: NodeRig, by request: RequestID) -> Bool {
@@ -385,7 +386,7 @@ import Testing
         // The lock can't answer before its disk does.
         rig.refusesWrites = true
         _ = rig.ask(.submit(spec(.wait), id: ClaimLifeTests.task, ack: .copies(1)))
-        try #require(rig.node.stealer.isAsking)
+        try #require(rig.node.scheduler.stealer.isAsking)
         let request = rig.ask(.leave)
         rig.refusesWrites = false
         rig.run(for: .seconds(10))

@@ -255,7 +255,7 @@ import Testing
         rig.step(.container(attempt, .started))
         rig.step(.container(attempt, .exited(ExitStatus(code: 1))))
         // It rests before its next attempt.
-        rig.run(for: Node.restMin / 2)
+        rig.run(for: RestartBackoff.delayMin / 2)
         #expect(rig.node.task(task)?.state == .queued)
         #expect(rig.node.needed(of: images) == [old, new])
         _ = rig.ask(.cancel(task))

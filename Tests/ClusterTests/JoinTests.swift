@@ -52,7 +52,7 @@ import Testing
             Issue.record("it heard \(String(describing: pair.answer))")
             return
         }
-        #expect(refusal.message.hasSuffix("ask on one of the voters: node0"))
+        #expect(refusal.message.hasSuffix("run the recovery on one of the voters: node0"))
     }
 
     @Test(arguments: [false, true])
@@ -61,7 +61,7 @@ import Testing
         pair.ask(.evict(pair.nodes[0].id, isCascading: false))
         var refusal: String?
         if case .refused(let refused)? = pair.answer { refusal = refused.message }
-        let isRefused = refusal?.hasPrefix("node node0 alone votes in the lock") == true
+        let isRefused = refusal?.hasPrefix("node node0 is the lock's only voter") == true
         #expect(isRefused == isForsworn)
         // Who can vote takes over the vote first.
         #expect((pair.answer == nil) != isForsworn)

@@ -55,7 +55,7 @@ struct JoiningPair {
             events.append((0, .request(RequestID(3), request)))
             settle()
             run(for: JoiningPair.loneTime)
-            if hasEnded, let id = nodes[0].holdings.keys.first {
+            if hasEnded, let id = nodes[0].supervisor.claims().first {
                 tell(0, .container(id, .exited(ExitStatus(code: 0))))
                 run(for: JoiningPair.loneTime)
             }

@@ -13,7 +13,7 @@ import Testing
         rig.run(for: .seconds(2))
         rig.spaceRefused = .membership
         let request = rig.ask(.rotateKey(Self.next))
-        rig.run(for: Node.keyRetryInterval * 3)
+        rig.run(for: KeyRotation.saveRetryInterval * 3)
         guard case .accepted? = rig.replies[request] else {
             Issue.record("the lock has agreed, and the node speaks under the new key")
             return
@@ -24,7 +24,7 @@ import Testing
         #expect(rig.refusal(of: early)?.code == .unavailable)
 
         rig.spaceRefused = nil
-        rig.run(for: Node.keyRetryInterval)
+        rig.run(for: KeyRotation.saveRetryInterval)
         #expect(rig.keysKept == [Self.next.publicKey])
         let id = rig.node.id
         try rig.restart(finding: [], under: Self.next)

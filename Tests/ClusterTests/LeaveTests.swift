@@ -26,7 +26,7 @@ import Testing
     }
 
     private func container(of task: TaskID, on node: Int, in pair: JoiningPair) -> ContainerID? {
-        pair.nodes[node].holdings.keys.first { $0.task == task }
+        pair.nodes[node].supervisor.claims().first { $0.task == task }
     }
 
     /// The founder, which alone votes, is busy, and the second node runs a task.
@@ -91,11 +91,11 @@ import Testing
         var pair = try cutPair()
         submitAlone(to: &pair)
         pair.ask(.leave)
-        pair.run(for: Node.handoverWait / 3)
+        pair.run(for: Lifecycle.handoverWait / 3)
         #expect(pair.answer == nil)
         #expect(pair.nodes[0].task(LeaveTests.own) == nil)
         pair.isCut = false
-        pair.run(for: Node.handoverWait / 2)
+        pair.run(for: Lifecycle.handoverWait / 2)
         #expect(hasLeft(pair))
         #expect(pair.nodes[0].task(LeaveTests.own) != nil)
     }
@@ -104,12 +104,12 @@ import Testing
         var pair = try cutPair()
         submitAlone(to: &pair)
         pair.ask(.leave)
-        pair.run(for: Node.handoverWait + .seconds(1))
-        #expect(refusal(in: pair)?.message.contains("ended, 1 may") == true)
-        #expect(pair.nodes[1].activity == .active)
+        pair.run(for: Lifecycle.handoverWait + .seconds(1))
+        #expect(refusal(in: pair)?.message.contains("unfinished tasks (1)") == true)
+        #expect(pair.nodes[1].lifecycle.phase == .active)
         // By now the other one looks dead: that is known without waiting.
         pair.ask(.leave)
-        #expect(refusal(in: pair)?.message.contains("ended, 1 may") == true)
+        #expect(refusal(in: pair)?.message.contains("unfinished tasks (1)") == true)
         pair.isCut = false
         pair.run(for: .seconds(30))
         #expect(pair.nodes[1].hasLease)
@@ -123,11 +123,11 @@ import Testing
     @Test func `a node whose vote nobody can take does not leave, and goes on`() throws {
         var pair = try JoiningPair.working(isSecondForsworn: true)
         pair.askFounder(.leave)
-        pair.run(for: Node.handoverWait)
+        pair.run(for: Lifecycle.handoverWait)
         #expect(pair.answer == nil)
         pair.run(for: .seconds(60))
         #expect(refusal(in: pair)?.message.contains("taken over its vote") == true)
-        #expect(pair.nodes[0].activity == .active)
+        #expect(pair.nodes[0].lifecycle.phase == .active)
         pair.run(for: .seconds(30))
         #expect(pair.nodes[0].hasLease)
         let submission = NodeRequest.submit(

@@ -192,19 +192,19 @@ import Testing
             stream: .stdout, time: WallTime(milliseconds: 0), bytes: Array(row.text.utf8))
         let gone = NodeID(Wide128(high: 9, low: 9))
         for holder in [node.id, gone] {
-            let query = CopyQuery(
+            let read = LogRead(
                 request: RequestID(1),
                 container: ContainerID(
                     task: TaskID(Wide128(high: 1, low: 1)),
                     token: FencingToken(generation: 1, index: 1)),
-                holder: holder, start: .at(start),
-                best: LogChunk(
-                    entries: row.text.isEmpty ? [] : [entry],
-                    begin: LogCursor(segment: 0, offset: row.begin),
-                    next: LogCursor(segment: 0, offset: 9), isEnd: row.isEnd))
+                holder: holder, start: .at(start))
+            let best = LogChunk(
+                entries: row.text.isEmpty ? [] : [entry],
+                begin: LogCursor(segment: 0, offset: row.begin),
+                next: LogCursor(segment: 0, offset: 9), isEnd: row.isEnd)
             var isGiven = false
-            node.answer(query) { effect in
-                if case .reply(_, .log(let chunk, _)) = effect { isGiven = chunk.isCopy }
+            if case .log(let chunk, _) = read.reply(copy: best, node.table, node.membership) {
+                isGiven = chunk.isCopy
             }
             #expect(isGiven == (row.isWhole || holder == gone))
         }
@@ -224,13 +224,13 @@ import Testing
             node: NodeID(Wide128(high: 9, low: 9)), phase: phase)
         rig.hear(row, of: task)
         let place = LogCursor(segment: 0, offset: 5)
-        let query = CopyQuery(
+        let read = LogRead(
             request: RequestID(1), container: ContainerID(task: task, token: row.token),
-            holder: row.node, start: .at(place),
-            best: LogChunk(entries: [], next: place, isEnd: isEnd))
+            holder: row.node, start: .at(place))
+        let best = LogChunk(entries: [], next: place, isEnd: isEnd)
         var given: LogChunk?
-        rig.node.answer(query) { effect in
-            if case .reply(_, .log(let chunk, _)) = effect { given = chunk }
+        if case .log(let chunk, _) = read.reply(copy: best, rig.node.table, rig.node.membership) {
+            given = chunk
         }
         #expect(given?.isEnd == true)
         #expect(given?.isCut == (!isEnd && [.failed, .complete].contains(phase)))

@@ -75,7 +75,7 @@ import Testing
         spec.restart = .never
         let made = rig.submit(spec, id: Self.task(1))
         rig.step(.container(try #require(made), .declined("memory is in use")))
-        #expect(!rig.node.stealer.isResting && rig.warnings.isEmpty)
+        #expect(!rig.node.scheduler.stealer.isResting && rig.warnings.isEmpty)
         #expect(rig.node.task(Self.task(1))?.state == .queued)
         rig.run(for: .seconds(5))
         #expect(rig.creates(of: Self.task(1)).count == 2)
@@ -85,7 +85,7 @@ import Testing
         var rig = try NodeRig()
         let made = rig.submit(Self.uncapped, id: Self.task(1))
         try #require(made != nil)
-        rig.run(for: Node.makeTimeMax + .seconds(1))
+        rig.run(for: ContainerSupervisor.creationTimeMax + .seconds(1))
         #expect(rig.warnings.contains { $0.contains("not made within") })
         #expect(!rig.warnings.contains { $0.contains("takes no tasks") })
     }
@@ -123,15 +123,15 @@ import Testing
         ended.exit = ExitStatus(code: 0)
         rig.hear(ended, of: task)
         rig.spaceAwaited = .raftLog
-        for _ in 0..<100 where !rig.node.stealer.isAsking {
+        for _ in 0..<100 where !rig.node.scheduler.stealer.isAsking {
             rig.run(for: .milliseconds(50))
             rig.step(.deadlineReached)
         }
-        try #require(rig.node.stealer.askedTasks == [task])
+        try #require(rig.node.scheduler.stealer.askedTasks == [task])
         rig.hear(row(2, .lost), of: task)
         rig.finishWrites()
         rig.run(for: .seconds(2))
-        #expect(!rig.node.stealer.isAsking)
+        #expect(!rig.node.scheduler.stealer.isAsking)
         #expect(rig.creates(of: task).isEmpty)
         #expect(rig.node.task(task)?.state == .queued)
     }

@@ -23,7 +23,7 @@ import Testing
         var former = try #require(rig.node.membership.member(rig.node.id))
         former.id = NodeID(Wide128(high: 1, low: 2))
         rig.gossipSays(.memberChanged(former, previous: nil))
-        #expect(rig.node.namesakes == [former.id: false])
+        #expect(rig.node.warnings.namesakes == [former.id: false])
         #expect(rig.warnings.isEmpty)
     }
 

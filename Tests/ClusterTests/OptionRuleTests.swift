@@ -60,7 +60,7 @@ import Testing
             deny: { $0.hasUsersToGive = false }, word: "--userns"),
         Wish(
             name: "another user", ask: { $0.options.user = "1000" },
-            deny: { $0.hasOtherUsers = false }, word: "no other users"),
+            deny: { $0.hasOtherUsers = false }, word: "no subordinate UIDs"),
         Wish(
             name: "root by name", ask: { $0.options.user = "root" },
             deny: { $0.hasOtherUsers = false }),
@@ -207,10 +207,10 @@ import Testing
 
     @Test func `measurements are taken up to their bound, and not one more`() throws {
         var (rig, _) = try running(TaskSpec(command: ["true"]))
-        for _ in 0..<Node.measurementsMax { _ = rig.ask(.stats(Self.task)) }
+        for _ in 0..<TaskQueries.probesMax { _ = rig.ask(.stats(Self.task)) }
         let one = rig.ask(.stats(Self.task))
         #expect(rig.refusal(of: one)?.code == .overloaded)
-        #expect(rig.measured.count == Node.measurementsMax)
+        #expect(rig.measured.count == TaskQueries.probesMax)
     }
 
     @Test func `messages about usage come back from their bytes`() throws {

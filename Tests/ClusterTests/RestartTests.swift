@@ -269,12 +269,12 @@ import Testing
                 rig.step(.container(id, RestartTests.success))
             }
             let record = try #require(rig.node.table.record(RestartTests.task))
-            #expect(Node.rest(before: record) == .seconds(rest))
+            #expect(RestartBackoff.delay(before: record) == .seconds(rest))
         }
         var rig = try NodeRig()
         #expect(try run(spec(.never), ending: [RestartTests.failure], in: &rig) == 1)
         let record = try #require(rig.node.table.record(RestartTests.task))
-        #expect(Node.rest(before: record) == .zero)
+        #expect(RestartBackoff.delay(before: record) == .zero)
     }
 
     /// The record of a task that has ended seven times in a row, the last end not closed yet.
@@ -300,17 +300,19 @@ import Testing
 
     @Test func `what only has to be closed rests for nobody`() throws {
         let again = try record(.always)
-        #expect(again.state == .queued && Node.rest(before: again) == Node.restMax)
+        #expect(
+            again.state == .queued && RestartBackoff.delay(before: again) == RestartBackoff.delayMax
+        )
         let ended = try record(.onNodeLoss)
         #expect(ended.state == .complete && ended.outcome == nil)
-        #expect(Node.rest(before: ended) == .zero)
+        #expect(RestartBackoff.delay(before: ended) == .zero)
     }
 
     @Test func `times that a peer made up give a rest like any others`() throws {
         let long = try record(.always, started: .min, ended: .max)
-        #expect(Node.rest(before: long) == Node.restMin)
+        #expect(RestartBackoff.delay(before: long) == RestartBackoff.delayMin)
         let backward = try record(.always, started: .max, ended: .min)
-        #expect(Node.rest(before: backward) == Node.restMax)
+        #expect(RestartBackoff.delay(before: backward) == RestartBackoff.delayMax)
     }
 
     @Test func `what never ran is no attempt`() throws {

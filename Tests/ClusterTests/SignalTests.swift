@@ -44,7 +44,7 @@ import Testing
         pair.run(for: .seconds(4))
         #expect(refusal(pair)?.code == .conflict)
         #expect(refusal(pair)?.message.contains("node0, which does not answer") == true)
-        #expect(pair.nodes[1].measurements.isEmpty)
+        #expect(pair.nodes[1].queries.count == 0)
     }
 
     @Test func `a signal for a program that has ended is refused`() throws {
@@ -55,6 +55,6 @@ import Testing
         #expect(pair.nodes[1].task(Self.task)?.state == .running, "it has not heard")
         pair.ask(.signal(Self.task, 15))
         #expect(pair.signals.isEmpty)
-        #expect(refusal(pair)?.message.contains("does not run any more") == true)
+        #expect(refusal(pair)?.message.contains("is not running any more") == true)
     }
 }

@@ -36,7 +36,7 @@ import Testing
             waitsFor: "its node node1 is dead; the task waits for it, or for "
                 + "'client nodes forget node1'"),
         Loss(
-            state: .running, waitsFor: "its node node1 is dead; the task waits for another one"),
+            state: .running, waitsFor: "its node node1 is dead; the task waits for another node"),
         Loss(restart: .never, state: .lost),
     ])
     func `a task whose node is dead says what it waits for`(row: Loss) throws {
@@ -53,7 +53,7 @@ import Testing
         let before = try #require(pair.nodes[0].task(VerdictTests.task))
         #expect(before.state == .running && before.nodeName == "node1")
         #expect(before.waitsFor == nil)
-        #expect(verdicts(of: 0, in: pair)["node1"] == "it has the task")
+        #expect(verdicts(of: 0, in: pair)["node1"] == "the node has the task")
         pair.lose(1)
         pair.run(for: .seconds(60))
         let after = try #require(pair.nodes[0].task(VerdictTests.task))
@@ -76,8 +76,8 @@ import Testing
         #expect(
             verdicts(of: 0, in: pair)
                 == [
-                    "node0": "its disk is full, or can't be written to",
-                    "node1": "nothing that is known here hinders it",
+                    "node0": "the node's disk is full or not writable",
+                    "node1": "no known obstacle",
                 ])
     }
 
@@ -89,11 +89,11 @@ import Testing
         var spec = TaskSpec(command: ["true"])
         spec.constraints = constraints
         submit(spec, to: 1, of: &pair)
-        let lack = constraints.isEmpty ? "" : "; besides, it does not carry the label at=there"
+        let lack = constraints.isEmpty ? "" : "; also, the node does not have the label at=there"
         #expect(
             verdicts(of: 1, in: pair)
                 == [
-                    "node0": "it is dead",
+                    "node0": "the node is dead",
                     "node1": "waiting for lock quorum (1 of 1 voters unreachable)" + lack,
                 ])
     }
@@ -112,7 +112,7 @@ import Testing
         Wish(name: "nothing special", ask: { _ in }),
         Wish(
             name: "a label", ask: { $0.constraints = ["at=there"] },
-            words: ", like 1 more, does not carry the label at=there): "),
+            words: ", like 1 more, does not have the label at=there); "),
         Wish(
             name: "too much", ask: { $0.resources.cpuMillis = 100_000 },
             words: ", like 1 more, is too small"),

@@ -196,8 +196,8 @@ struct ImageReplica: Sendable {
                     request,
                     Refusal(
                         .overloaded,
-                        "the cluster has \(ImageCatalog.namesMax) names of images, removed ones "
-                            + "included; use one of those again")))
+                        "the cluster has reached its limit of \(ImageCatalog.namesMax) image "
+                            + "names, removed ones included; reuse one of them")))
         }
         let rows = names.map { name in
             let stamp = min(
@@ -255,7 +255,7 @@ struct ImageReplica: Sendable {
                 ? .named(request)
                 : .refused(
                     request,
-                    Refusal(.storage, "the image's name could not be written to the disk")))
+                    Refusal(.storage, "could not write the image's name to disk")))
     }
 
     private mutating func received(
@@ -348,6 +348,6 @@ struct ImageReplica: Sendable {
 
 extension Refusal {
     fileprivate static func noImage(_ name: ImageName) -> Refusal {
-        Refusal(.notFound, "there is no image of the name \(name)")
+        Refusal(.notFound, "there is no image named \(name)")
     }
 }

@@ -1,0 +1,230 @@
+import Gossip
+import Lock
+import Model
+
+/// The node's own course: starting, active, draining, leaving, or stopped for good.
+///
+/// Leaving has four steps: hand back all claims, wait until peers have every unfinished task, leave
+/// the lock's voters, and tell the members. If a step times out, the node stays.
+struct Lifecycle: Sendable {
+    /// What the node is doing.
+    enum Phase: Hashable {
+        /// It has not handled its first event yet.
+        case starting
+        /// It takes work.
+        case active
+        /// It takes no more work; running tasks go on.
+        case draining
+        /// It hands everything back, then leaves and answers this request.
+        case leaving(RequestID)
+        /// It has stopped: another daemon has its identity, or its membership could not be saved.
+        case halted
+        /// It was evicted; its containers end with their lease at the latest.
+        case evicted
+    }
+
+    /// A step of leaving that has not finished in time.
+    enum Timer {
+        case handover(RequestID)
+        case voteTransfer(RequestID)
+    }
+
+    /// How long a leaving node without claims waits for peers to have its tasks, and for the lock to
+    /// say which tasks wait for it.
+    static let handoverWait: Duration = .seconds(30)
+
+    private let name: String
+    /// How long a leaving node waits for another to take over its vote.
+    private let voteTransferWait: Duration
+    private(set) var phase = Phase.starting
+    /// Whether the node bootstraps a cluster, and has not written its first rows yet.
+    private var isBootstrapping: Bool
+    /// Whether the handover is done, and the lock was asked to let this node go.
+    private(set) var hasHandedOver = false
+    /// Whether the lock may hold claims for this leaving node that only a new session releases.
+    private var needsFinalSession = false
+
+    init(configuration: NodeConfiguration, isBootstrapping: Bool) {
+        name = configuration.name
+        // The successor may itself be replaced once, after twice `replaceAfter`.
+        voteTransferWait = max(configuration.lock.replaceAfter * 3, Lifecycle.handoverWait)
+        self.isBootstrapping = isBootstrapping
+    }
+
+    // MARK: Starting and draining
+
+    /// Makes the node active; returns whether it must write the first rows of a new cluster.
+    mutating func start() -> Bool {
+        phase = .active
+        defer { isBootstrapping = false }
+        return isBootstrapping
+    }
+
+    /// Stops taking work.
+    mutating func drain(for request: RequestID) -> [Action] {
+        if phase == .active { phase = .draining }
+        return [.lock(.yieldLeadership), .reply(request, .accepted)]
+    }
+
+    // MARK: Sessions
+
+    /// Whether the node may open a lock session.
+    var mayOpenSession: Bool {
+        switch phase {
+        case .active, .draining: true
+        case .leaving: needsFinalSession
+        case .starting, .halted, .evicted: false
+        }
+    }
+
+    /// The node has no usable session; if it is leaving, it may need one more.
+    ///
+    /// Lease-bound tasks are free once the lease is over. Others would wait for ever, since the lock
+    /// takes nothing back from a session that has ended. Only the lock knows which claims that
+    /// session held, because a grant may have been lost on its way.
+    mutating func sessionLost(_ table: TableReplica) {
+        if isHandingOver { needsFinalSession = table.hasTaskThatWaits }
+    }
+
+    /// A new session has released whatever the last one held.
+    mutating func sessionOpened() { needsFinalSession = false }
+
+    // MARK: Leaving
+
+    /// Whether the node is leaving, and has not asked the lock to let it go yet.
+    var isHandingOver: Bool {
+        if case .leaving = phase { !hasHandedOver } else { false }
+    }
+
+    /// Starts to leave, by handing back all claims.
+    mutating func leave(
+        for request: RequestID, hasSession: Bool, _ table: TableReplica, _ membership: Membership
+    ) throws(Refusal) -> [Action] {
+        if case .leaving = phase { throw Refusal(.conflict, "this node is already leaving") }
+        // Refuse early, so that no container is stopped in vain.
+        if table.peers.isEmpty, !membership.isLastMember {
+            let count = table.openTasks.count
+            guard count == 0 else { throw Lifecycle.onlyCopies(count) }
+        }
+        phase = .leaving(request)
+        if !hasSession { sessionLost(table) }
+        return [.endAllContainers(because: .handedBack)]
+    }
+
+    /// The node holds no claim any more: the table checks that peers have all unfinished tasks.
+    func startHandover(_ table: TableReplica, at now: Instant) -> [Action] {
+        guard case .leaving(let request) = phase, !table.isHandingOver else { return [] }
+        let due = now + Lifecycle.handoverWait
+        return [.timer(.lifecycle(.handover(request)), due: due), .table(.handOver)]
+    }
+
+    /// Leaves the lock's voters once peers have everything.
+    mutating func finishHandover(
+        _ table: TableReplica, _ membership: Membership, at now: Instant
+    ) -> [Action] {
+        guard case .leaving(let request) = phase, !needsFinalSession,
+            table.unsharedCount == 0 || membership.isLastMember
+        else { return [] }
+        hasHandedOver = true
+        let due = now + voteTransferWait
+        return [.timer(.lifecycle(.voteTransfer(request)), due: due), .lock(.leaveVoters)]
+    }
+
+    /// The members were told: the node has left.
+    mutating func left() -> [Action] {
+        guard case .leaving(let request) = phase else { return [] }
+        phase = .draining
+        return [.reply(request, .accepted)]
+    }
+
+    /// Gives up leaving if the step is still unfinished, and tells the client why.
+    mutating func expired(
+        _ timer: Timer, _ table: TableReplica, _ lock: LockNode, _ membership: Membership
+    ) -> [Action] {
+        switch timer {
+        case .handover(let request):
+            guard phase == .leaving(request), !hasHandedOver else { return [] }
+            let count = table.unsharedCount
+            let hasOnlyCopies = count > 0 && !membership.isLastMember
+            let refusal = hasOnlyCopies ? Lifecycle.onlyCopies(count) : Lifecycle.noQuorum
+            return [.abortLeave, .refuse(request, refusal)]
+        case .voteTransfer(let request):
+            // The possible successors are unreachable, or their disks have lost the lock's log.
+            guard phase == .leaving(request), hasHandedOver, !lock.hasLeftVoters else { return [] }
+            hasHandedOver = false
+            return [.lock(.stay), .abortLeave, .refuse(request, Lifecycle.noSuccessor)]
+        }
+    }
+
+    /// Makes the node active again.
+    mutating func abortLeave() {
+        phase = .active
+        needsFinalSession = false
+    }
+
+    private static func onlyCopies(_ count: Int) -> Refusal {
+        Refusal(
+            .conflict,
+            "this node can't leave: it may have the only copy of unfinished tasks (\(count)); try "
+                + "again when other nodes are reachable, or cancel those tasks (to abandon them "
+                + "with the node, stop its daemon instead)")
+    }
+
+    private static let noQuorum = Refusal(
+        .unavailable,
+        "this node can't leave: the lock has no quorum, and tasks may be waiting for this node; try "
+            + "again later (to abandon the node, stop its daemon and run 'client nodes forget' on "
+            + "another node)")
+
+    private static let noSuccessor = Refusal(
+        .unavailable,
+        "this node can't leave: no other node has taken over its vote in the lock; try again when "
+            + "other nodes are reachable (a node that has logged that it can no longer vote must "
+            + "leave and rejoin first)")
+
+    // MARK: Stopping for good
+
+    /// This node was evicted: it claims nothing more, and ends what it runs.
+    mutating func evicted(_ membership: Membership) -> [Action] {
+        guard phase != .halted, phase != .evicted else { return [] }
+        var actions: [Action] = []
+        if case .leaving(let request) = phase { actions.append(.reply(request, .accepted)) }
+        phase = .evicted
+        actions += [.lock(.halt), .endAllContainers(because: .forfeited)]
+        if let refusal = membership.evictionRefusal {
+            actions.append(.notice(.error, "node \(name): \(refusal.message)"))
+        }
+        return actions + [.observe(.memberChanged(membership.id, .evicted))]
+    }
+
+    /// An older daemon runs with this node's key.
+    mutating func duplicateFound(at address: PeerAddress, since: WallTime) -> [Action] {
+        halt(
+            because: "another daemon with this node's key has been running at \(address) since "
+                + "\(since) (a copied data directory?), and the cluster keeps the older one; stop "
+                + "one of the two, or give this one its own identity ('daemon join' with an empty "
+                + "--data-dir)")
+    }
+
+    /// Another daemon has rotated this node's key.
+    mutating func keySuperseded() -> [Action] { halt(because: Refusal.keySuperseded.message) }
+
+    /// The disk refused the rows that make this node a member.
+    ///
+    /// Later writes would belong to no member, so the node stops, and its next start begins afresh.
+    mutating func membershipNotSaved(_ cause: String, for request: RequestID?) -> [Action] {
+        phase = .halted
+        let text =
+            "could not save cluster membership: the disk refused the write (\(cause)); check the "
+            + "disk of the data directory, then run the same command again"
+        let reply: [Action] = request.map { [.refuse($0, Refusal(.storage, text))] } ?? []
+        return [.lock(.halt)] + reply + [.emit(.stop(reason: "node \(name) must stop: \(text)"))]
+    }
+
+    private mutating func halt(because cause: String) -> [Action] {
+        guard phase != .halted else { return [] }
+        phase = .halted
+        let text = "node \(name) must stop: \(cause)"
+        return [.lock(.halt), .notice(.error, text), .emit(.stop(reason: text))]
+    }
+}

@@ -1,0 +1,63 @@
+import Gossip
+import Model
+
+/// The log messages for problems that membership, table and lock report.
+extension Observation {
+    static func duplicateRejected(at address: PeerAddress) -> Observation {
+        .notice(
+            .warning,
+            "another daemon with this node's key is running at \(address) (a copied data "
+                + "directory?); it started later, so the cluster keeps this one; stop the other "
+                + "daemon, or have it join again with an empty --data-dir")
+    }
+
+    static func damagedRows(_ count: Int) -> Observation {
+        .notice(
+            .warning,
+            "could not read \(count) rows of the task table from disk; fetching their content from "
+                + "the other nodes")
+    }
+
+    static let foreignChanges = Observation.notice(
+        .warning,
+        "a peer has task changes under this node's ID that this daemon never made (a copied data "
+            + "directory?); numbering further changes under a new origin")
+
+    static func peerStalled(_ peer: NodeID, _ membership: Membership) -> Observation {
+        let name = membership.member(peer).map { "\($0.name) (\(peer))" } ?? "\(peer)"
+        return .notice(
+            .warning,
+            "node \(name) answers, but has saved nothing to disk for an hour; check its disk and "
+                + "its log; meanwhile, ended tasks are removed without waiting for it")
+    }
+
+    static func claimsElsewhere(_ count: Int) -> Observation {
+        .notice(
+            .warning,
+            "\(count) tasks of this node were claimed on another machine, or from another copy of "
+                + "its data directory, and are waiting for that copy; if it is gone for good, stop "
+                + "this node until its lease expires, then run `client nodes forget`")
+    }
+
+    static let lockLogBehind = Observation.notice(
+        .error,
+        "this voter's copy of the lock's log lacks committed entries (a disk restored from a "
+            + "backup?); it will not lead until a voter with a complete copy has led; if all "
+            + "complete copies are lost, run `daemon recover-lock`")
+
+    /// There are two locks, so tasks may run twice.
+    static func secondLock(
+        ledBy leader: String, generation: UInt32, isAdopted: Bool
+    ) -> Observation {
+        let consequence =
+            isAdopted
+            ? "this node is switching to that lock and gives up its claims; tasks that both locks "
+                + "granted may have run twice"
+            : "tasks may run twice; if the recovery was a mistake, stop the daemons that use that "
+                + "lock, and have them join again with empty data directories"
+        return .notice(
+            .error,
+            "node \(leader) leads another lock (generation \(generation)), recovered while this "
+                + "node's lock still had a quorum; \(consequence)")
+    }
+}

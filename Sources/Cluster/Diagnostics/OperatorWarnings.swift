@@ -1,0 +1,107 @@
+import Gossip
+import Model
+
+/// Warns of misconfigured members and a failing disk, without repeating itself.
+struct OperatorWarnings: Sendable {
+    /// How often failed writes are logged.
+    private static let diskWarningInterval: Duration = .seconds(30)
+
+    private let node: NodeID
+    private let name: String
+    private let profile: TimingProfile
+    /// The count of admitted nodes from which the cluster's limit is announced.
+    private let admittedThreshold: Int
+    /// Whether the node can't vote because its data directory was last used on another machine.
+    private let isCopy: Bool
+    /// Other members with this node's name, and whether each was reported.
+    private(set) var namesakes: [NodeID: Bool] = [:]
+    private var reportedProfiles: Set<TimingProfile> = []
+    private var isAdmissionLimitReported = false
+    /// Failed writes since the last warning, and the earliest time for the next one.
+    private var diskFailures = 0
+    private var nextDiskWarning: Instant?
+
+    init(node: NodeID, configuration: NodeConfiguration, isCopy: Bool) {
+        self.node = node
+        name = configuration.name
+        profile = configuration.profile
+        admittedThreshold = configuration.admittedWarned
+        self.isCopy = isCopy
+    }
+
+    /// Checks the members that were on disk at the start.
+    mutating func started(_ membership: Membership) -> [Action] {
+        for member in membership.members { trackName(of: member) }
+        return checkAdmissions(membership.admittedCount)
+    }
+
+    /// Checks a member that is new or has changed.
+    mutating func memberChanged(_ member: MemberInfo, admittedCount: Int) -> [Action] {
+        trackName(of: member)
+        return checkProfile(of: member) + checkAdmissions(admittedCount)
+    }
+
+    /// A member has sent something: if it has this node's name, that is reported once.
+    mutating func heard(from member: NodeID, _ membership: Membership) -> [Action] {
+        // A member that has restarted may not have announced its current name yet.
+        guard namesakes[member] == false, !membership.isOutdated(member) else { return [] }
+        namesakes[member] = true
+        let text =
+            "two nodes are named \(name): this one (\(node)) and \(member); restart one of them "
+            + "with another --name, and use their IDs in commands until then"
+        return [.notice(.warning, text)]
+    }
+
+    /// The disk refused a write.
+    mutating func writeFailed(_ reason: String, at now: Instant) -> [Action] {
+        diskFailures += 1
+        guard nextDiskWarning.map({ $0 <= now }) ?? true else { return [] }
+        let count = diskFailures == 1 ? "" : " (\(diskFailures) writes)"
+        diskFailures = 0
+        nextDiskWarning = now + OperatorWarnings.diskWarningInterval
+        return [.notice(.error, "writing to the data directory failed\(count): \(reason)")]
+    }
+
+    /// Says why the node can't use its copy of the lock's log.
+    func voteLost(isPermanent: Bool) -> Observation {
+        let cause =
+            if isCopy {
+                "its data directory was used on, or copied from, another machine, which may still "
+                    + "be running"
+            } else if isPermanent {
+                "the disk has lost part of the lock's log"
+            } else {
+                "the lock's log was written by a newer version; upgrade this node"
+            }
+        return .notice(.error, "this node can no longer vote: \(cause)")
+    }
+
+    /// A namesake is not reported until it is heard from: it may be this machine's earlier identity,
+    /// whose disk was lost and which only seems alive.
+    private mutating func trackName(of member: MemberInfo) {
+        let isNamesake = member.id != node && member.name == name
+        namesakes[member.id] = isNamesake ? namesakes[member.id] ?? false : nil
+    }
+
+    /// With different timeouts, the hastier node declares the other dead when it is only slow.
+    private mutating func checkProfile(of member: MemberInfo) -> [Action] {
+        guard let theirs = member.metadata.profile, member.id != node, member.state == .alive,
+            theirs != profile, reportedProfiles.insert(theirs).inserted
+        else { return [] }
+        let text =
+            "node \(member.name) (\(member.id)) runs with --profile \(theirs.rawValue), but this "
+            + "node with \(profile.rawValue); restart nodes so that all use the same profile, or "
+            + "healthy nodes may be declared dead"
+        return [.notice(.warning, text)]
+    }
+
+    private mutating func checkAdmissions(_ count: Int) -> [Action] {
+        guard !isAdmissionLimitReported, count >= admittedThreshold else { return [] }
+        isAdmissionLimitReported = true
+        let text =
+            "the cluster has admitted \(count) nodes, and can admit \(Membership.admittedMax) in "
+            + "total, former members included; start a new cluster before it reaches that limit "
+            + "(Docs/Internals/Membership.md)"
+        return [.notice(.warning, text)]
+    }
+}

@@ -1,0 +1,101 @@
+import Gossip
+import Lock
+import Model
+
+/// Builds the status of tasks and members that clients see.
+enum StatusReport {
+    /// Every member, in order of IDs; `isActive` says whether this node takes work.
+    static func members(
+        _ membership: Membership, _ lock: LockNode, _ holders: HolderIndex, isActive: Bool
+    ) -> [NodeStatus] {
+        let voters = Set(lock.voters)
+        let leader = lock.leader
+        return membership.members.map { member in
+            let usage = holders[member.id]
+            return NodeStatus(
+                id: member.id, name: member.name, address: member.address,
+                state: MemberState(member.state),
+                isEligible: member.state == .alive && member.metadata.isEligible
+                    && (member.id != membership.id || isActive),
+                isVoter: voters.contains(member.id),
+                // Until it has a new leader the lock names the last one, which may be gone.
+                isLeader: leader == member.id && member.state.isInReach,
+                runningCount: usage.count, capacity: member.metadata.capacity,
+                reserved: usage.resources, incarnation: member.incarnation,
+                version: member.metadata.version, labels: member.metadata.labels,
+                eviction: membership.evictionStatus(of: member.id))
+        }
+    }
+
+    /// One task, with its attempts.
+    static func task(
+        _ record: TaskRecord, _ quorumLoss: QuorumLoss?, _ membership: Membership,
+        _ scheduler: Scheduler
+    ) -> TaskStatus {
+        let attempt = record.latestAttempt
+        let isQueued = record.state == .queued
+        var status = TaskStatus(
+            id: record.id, state: record.state, spec: record.spec,
+            node: isQueued ? nil : attempt?.node,
+            nodeName: isQueued ? nil : attempt.flatMap { membership.member($0.node)?.name },
+            exit: record.outcome?.exit ?? (isQueued ? nil : attempt?.exit),
+            attempt: attempt.map { Int($0.count.used) } ?? 0, token: attempt?.token,
+            isCancelRequested: record.isCancelRequested,
+            isUnconfirmed: record.state.isTerminal && record.outcome == nil,
+            submitted: record.submitted, started: attempt?.started,
+            ended: attempt?.ended ?? record.closed,
+            reason: record.outcome?.reason ?? attempt?.reason ?? "")
+        // A note about limits is only in the row.
+        if status.reason.isEmpty, let attempt, attempt.phase != .lost {
+            status.reason = attempt.reason
+        }
+        status.usage = attempt?.usage
+        status.attempts = record.attempts.map { self.attempt($0, of: record, membership) }
+        status.waitsFor =
+            isQueued
+            ? quorumLoss?.description : absentHolder(of: record, quorumLoss, membership, scheduler)
+        return status
+    }
+
+    /// What happens next to a task whose node is unreachable; `nil` for every other task.
+    static func absentHolder(
+        of record: TaskRecord, _ quorumLoss: QuorumLoss?, _ membership: Membership,
+        _ scheduler: Scheduler
+    ) -> String? {
+        guard !record.state.isTerminal, record.state != .queued,
+            let attempt = record.latestAttempt, let holder = membership.member(attempt.node),
+            !holder.state.isInReach
+        else { return nil }
+        // From a minority, nodes that are working fine look dead.
+        if let quorumLoss { return "its node \(holder.name) is unreachable; \(quorumLoss)" }
+        let cause = "its node \(holder.name) \(MemberState(holder.state).predicate)"
+        if record.spec.onPartition == .wait, holder.state != .evicted {
+            return "\(cause); the task waits for it, or for 'client nodes forget \(holder.name)'"
+        }
+        if record.isCancelRequested {
+            return "\(cause); the task is canceled, and ends when that node's lease expires"
+        }
+        if scheduler.isClaimVoid(record) { return "\(cause); the task waits for another node" }
+        return record.spec.runsAgain(after: .loss, attempt.count)
+            ? "\(cause); the task will run elsewhere when that node's lease expires"
+            : "\(cause); the task will be marked lost when that node's lease expires"
+    }
+
+    private static func attempt(
+        _ row: AttemptRow, of record: TaskRecord, _ membership: Membership
+    ) -> AttemptStatus {
+        let isOvertaken =
+            !row.phase.isTerminal
+            && (row.token != record.latestAttempt?.token || record.outcome != nil)
+        return AttemptStatus(
+            number: Int(row.count.used), token: row.token, node: row.node,
+            nodeName: membership.member(row.node)?.name, phase: isOvertaken ? .lost : row.phase,
+            exit: row.exit, claimed: row.claimed, started: row.started, ended: row.ended,
+            reason: isOvertaken ? "its node was lost before it reported an exit" : row.reason)
+    }
+}
+
+extension MemberState {
+    /// The state as a predicate, to follow "the node" or a node's name.
+    var predicate: String { self == .left ? "has left" : "is \(rawValue)" }
+}

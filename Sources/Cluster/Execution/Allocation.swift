@@ -1,0 +1,100 @@
+import Model
+
+/// A task that the lock has granted to this node.
+struct Claim: Sendable {
+    /// The task and its fencing token.
+    let id: ContainerID
+    /// The session that claimed the task; the attempt's row is keyed by it.
+    let session: SessionID
+    /// What the task asked for.
+    let spec: TaskSpec
+    /// The number of this attempt.
+    let count: AttemptCount
+}
+
+/// A claim that this node holds, and the state of the container that runs under it.
+struct Allocation: Sendable {
+    /// The stages of a container, in order.
+    enum Phase: Hashable {
+        /// The container waits for its image, is being created, or waits to be started.
+        case creating
+        /// The runner was told to start it.
+        case starting
+        /// The program runs.
+        case running
+        /// The program has ended; the lock has not confirmed the end yet.
+        case ended
+    }
+
+    let claim: Claim
+    /// When the claim was granted.
+    let claimed: WallTime
+    /// The machine's count of pressure reports when the task's resources were reserved.
+    let pressureReports: Int
+    var phase: Phase
+    /// Whether the runner was asked to create the container; until then it waits for its image.
+    var isCreateRequested = false
+    /// Whether the container exists; it is started once the attempt's row is on disk.
+    var isCreated = false
+    /// Until when this node leaves the task to others, because it could not create the container.
+    var yieldedUntil: Instant?
+    /// Why the node decided to end the container, once it has.
+    var endCause: EndCause?
+    /// When it decided so; `nil` when an earlier daemon did.
+    var endDecided: Instant?
+    /// When the program started.
+    var started: WallTime?
+    /// When the program ended; `nil` while that is not known.
+    var ended: WallTime?
+    /// Signals that users sent before the program was known to run, oldest first.
+    var signals: [Int32] = []
+    /// A remark for the attempt's row, such as a limit that is not enforced.
+    var note = ""
+    /// What the container's processes consumed, once that is known.
+    var usage: ResourceUsage?
+
+    /// How many signals are queued for a program; more are dropped.
+    static let signalsMax = 8
+
+    var id: ContainerID { claim.id }
+    var spec: TaskSpec { claim.spec }
+
+    /// Whether the container must end when the node's lease does.
+    var isLeaseBound: Bool { spec.onPartition == .rerun }
+
+    /// Whether the task runs again if this attempt ends in this way.
+    func runsAgain(after end: AttemptEnd) -> Bool { spec.runsAgain(after: end, claim.count) }
+
+    /// Whether the program had exited before the node decided to end it.
+    ///
+    /// A daemon that was frozen decides before it hears of the exit. Both times are read on the
+    /// wall clock as it is now, since it may have been set after the decision. The margin covers
+    /// the imprecision of file times.
+    func exitedBeforeDecision(by clock: WallClock) -> Bool {
+        guard let ended, let endDecided else { return false }
+        return clock.time(at: endDecided) - ended > .seconds(1)
+    }
+}
+
+extension Allocation {
+    /// Rebuilds the allocation of a container that an earlier daemon left behind.
+    init(
+        adopting container: AdoptedContainer, _ row: AttemptRow, _ spec: TaskSpec,
+        _ context: ExecutionContext
+    ) {
+        self.init(
+            claim: Claim(id: container.id, session: row.session, spec: spec, count: row.count),
+            claimed: row.claimed ?? context.wallTime, pressureReports: context.pressureReports,
+            phase: .running)
+        started = row.started
+        usage = container.usage
+        ended = container.ended
+        if !row.phase.isTerminal { note = row.reason }
+        // If the lease ended while the daemon was down, another node may hold the claim by now.
+        // The guard ends containers with SIGKILL, so any other exit is the program's own and counts.
+        var hasOwnExit = false
+        if case .exited(let status) = container.state { hasOwnExit = status.code != 137 }
+        let isForfeited = isLeaseBound && !hasOwnExit && !context.isLeaseHeld
+        endCause = isForfeited ? .forfeited : container.endCause
+    }
+}

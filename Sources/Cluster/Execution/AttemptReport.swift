@@ -1,0 +1,169 @@
+import Lock
+import Model
+
+/// Tells the cluster how an attempt is going: first the task table, then the lock.
+///
+/// An attempt that has ended either closes its task, or releases the claim so that the task can
+/// run again.
+struct AttemptReport {
+    private let allocation: Allocation
+    private let context: ExecutionContext
+
+    init(_ allocation: Allocation, _ context: ExecutionContext) {
+        self.allocation = allocation
+        self.context = context
+    }
+
+    /// The claim was granted.
+    func claimed() -> [Action] { row(.claimed) }
+
+    /// The program runs.
+    func running() -> [Action] { row(.running) }
+
+    /// The program has exited, or could not be started.
+    func exited(_ exit: ExitStatus, reason: String) -> [Action] {
+        switch allocation.endCause {
+        case .forfeited:
+            forfeited(reason: AttemptReason.leaseExpired)
+        case .handedBack where allocation.phase == .creating:
+            neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
+        case .handedBack:
+            lost(exit: exit, reason: AttemptReason.nodeLeft)
+        case .canceled:
+            close(.canceled, exit: exit, reason: reason)
+        case .timedOut:
+            failed(exit, reason: AttemptReason.timedOut(allocation.spec))
+        case nil where exit.code == 0 && reason.isEmpty:
+            succeeded(exit)
+        case nil:
+            failed(exit, reason: reason)
+        }
+    }
+
+    /// The container is gone, and its exit status with it.
+    func vanished(reason: String) -> [Action] {
+        switch allocation.endCause {
+        case .forfeited:
+            forfeited(reason: reason)
+        case .handedBack where allocation.phase == .creating:
+            neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
+        case .canceled:
+            close(.canceled, exit: nil, reason: reason)
+        case .timedOut, .handedBack, nil:
+            lost(exit: nil, reason: reason)
+        }
+    }
+
+    /// The program never started: the claim is released, and does not count as an attempt.
+    func neverRan(reason: String, backoff: Duration) -> [Action] {
+        row(.lost, hasRun: false, reason: reason) + [release(after: nil, backoff: backoff)]
+    }
+
+    // MARK: Endings
+
+    private func succeeded(_ exit: ExitStatus) -> [Action] {
+        guard allocation.runsAgain(after: .success) else {
+            return close(.complete, exit: exit, reason: "")
+        }
+        return row(.complete, exit: exit) + [release(after: .success, backoff: backoff)]
+    }
+
+    private func failed(_ exit: ExitStatus, reason: String) -> [Action] {
+        var reason = reason
+        if exit.wasOutOfMemory, reason.isEmpty {
+            reason = AttemptReason.outOfMemory(allocation.spec)
+        }
+        guard allocation.runsAgain(after: .failure) else {
+            return close(.failed, exit: exit, reason: reason)
+        }
+        return row(.failed, exit: exit, reason: reason)
+            + [release(after: .failure, backoff: backoff)]
+    }
+
+    private func lost(exit: ExitStatus?, reason: String) -> [Action] {
+        guard allocation.runsAgain(after: .loss) else {
+            return close(.lost, exit: exit, reason: reason)
+        }
+        return row(.lost, reason: reason) + [release(after: .loss, backoff: .zero)]
+    }
+
+    /// The claim no longer belongs to this node, so the lock is not told.
+    private func forfeited(reason: String) -> [Action] {
+        row(.lost, reason: reason) + [.unleasedContainerEnded]
+    }
+
+    // MARK: Table and lock
+
+    private func close(_ kind: TaskOutcome.Kind, exit: ExitStatus?, reason: String) -> [Action] {
+        let phase: AttemptRow.Phase =
+            switch kind {
+            case .complete: .complete
+            case .failed: .failed
+            case .canceled: .canceled
+            case .lost: .lost
+            }
+        let outcome = TaskOutcome(kind: kind, exit: exit, reason: reason)
+        return row(phase, exit: exit, reason: reason)
+            + [.lock(.close(allocation.id.task, allocation.id.token, outcome))]
+    }
+
+    private func release(after end: AttemptEnd?, backoff: Duration) -> Action {
+        .lock(.release(allocation.id.task, allocation.id.token, after: end, notBefore: backoff))
+    }
+
+    private func row(
+        _ phase: AttemptRow.Phase, exit: ExitStatus? = nil, hasRun: Bool = true, reason: String = ""
+    ) -> [Action] {
+        let id = allocation.id
+        var row = AttemptRow(
+            token: id.token, session: allocation.claim.session, node: context.node, phase: phase)
+        row.count = allocation.claim.count
+        if !hasRun, row.count.used > 0 { row.count.used -= 1 }
+        row.exit = exit
+        row.reason = AttemptReason.joining(reason, note: allocation.note, exit: exit)
+        row.claimed = allocation.claimed
+        row.started = allocation.started
+        if phase.isTerminal {
+            row.usage = allocation.usage
+            row.ended = endTime
+        }
+        let write = Action.table(.writeAttempt(id.task, row))
+        return phase == .running || phase.isTerminal ? [write, .replicateLog(id)] : [write]
+    }
+
+    private var backoff: Duration {
+        RestartBackoff.delay(started: allocation.started, ended: endTime, allocation.claim.count)
+    }
+
+    /// When the program ended, for display; this may be long before the node heard of it.
+    ///
+    /// A node that was frozen wakes up to containers that its guard killed long ago.
+    private var endTime: WallTime {
+        let latest = context.wallTime
+        var end = min(allocation.ended ?? latest, latest)
+        if allocation.isLeaseBound, let deadline = context.guardDeadline {
+            end = min(end, context.clock.time(at: deadline))
+        }
+        // The clock may have been set back.
+        return max(end, min(allocation.started ?? allocation.claimed, latest))
+    }
+}
+
+extension TaskRecord {
+    /// The outcome that the newest attempt has reported, if no other attempt is to follow.
+    var reportedOutcome: TaskOutcome? {
+        guard let attempt = latestAttempt, !runsAgain else { return nil }
+        switch attempt.phase {
+        case .complete:
+            return TaskOutcome(kind: .complete, exit: attempt.exit, reason: attempt.reason)
+        case .canceled:
+            return TaskOutcome(kind: .canceled, exit: attempt.exit, reason: attempt.reason)
+        case .failed:
+            return TaskOutcome(kind: .failed, exit: attempt.exit, reason: attempt.reason)
+        case .lost:
+            return TaskOutcome(kind: .lost, reason: attempt.reason)
+        case .claimed, .starting, .running:
+            return nil
+        }
+    }
+}

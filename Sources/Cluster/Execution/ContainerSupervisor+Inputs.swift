@@ -1,0 +1,31 @@
+import Model
+
+extension ContainerSupervisor {
+    /// What the supervisor can be told to do.
+    enum Command {
+        /// Run a task that the lock has granted.
+        case run(Claim)
+        /// End a container, if this node runs it.
+        case end(ContainerID, because: EndCause)
+        /// Give up a claim that no session of this node holds any more.
+        case forfeit(ContainerID)
+        /// Pass a signal on, or queue it until the program has started.
+        case signal(ContainerID, Int32)
+        /// Start the task's container if it only waited for the disk.
+        case startIfReady(TaskID)
+        /// Remove an exited container once its exit is on disk.
+        case removeOnceStored(ContainerID)
+        /// Forget an ended attempt: the lock has recorded its end.
+        case settle(ContainerID)
+    }
+
+    /// The deadlines of a container.
+    enum Timer {
+        /// The grace period after the stop signal is over.
+        case graceEnded(ContainerID)
+        /// The runner should have created the container, or failed, by now.
+        case creationOverdue(ContainerID)
+        /// The task has used up its run time.
+        case timedOut(ContainerID)
+    }
+}

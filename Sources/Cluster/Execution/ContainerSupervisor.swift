@@ -1,0 +1,471 @@
+import Gossip
+import Model
+
+/// Runs a container for each claim of this node: create, check the lease, start, stop, report.
+///
+/// No program starts without a live lease, or before its attempt is on disk. `AttemptReport` says
+/// what each ending means for the task.
+struct ContainerSupervisor: Sendable {
+    /// How long creating a container may take, with unpacking its image and waiting behind others.
+    static let creationTimeMax: Duration = .seconds(600)
+    /// How long a task that must end waits for a container that is still being created.
+    static let abortTimeMax: Duration = .seconds(10)
+
+    private let mutation: NodeMutation?
+    private var allocations: [ContainerID: Allocation] = [:]
+    /// Allocations that were given up during creation.
+    ///
+    /// They keep their resources until the runner answers, so that nothing is claimed in their place.
+    private var stuck: [ContainerID: Allocation] = [:]
+    /// Containers of an earlier daemon that belong to no known claim, and are being killed.
+    private var orphans: Set<ContainerID> = []
+    /// Containers of an earlier daemon, until `beginAdoption`.
+    private var inherited: [AdoptedContainer]
+    private var isAdopting = false
+    private var imageWaits = ImageWaits()
+    private var reaper = ContainerReaper()
+
+    init(inheriting containers: [AdoptedContainer], mutation: NodeMutation?) {
+        inherited = containers
+        self.mutation = mutation
+    }
+
+    // MARK: Events
+
+    /// Carries out a command.
+    mutating func handle(
+        _ command: Command, _ context: ExecutionContext, _ table: TableReplica
+    ) -> [Action] {
+        switch command {
+        case .run(let claim): run(claim, context)
+        case .end(let id, let cause): end(id, because: cause, context)
+        case .forfeit(let id): forfeit(id, context)
+        case .signal(let id, let signal): send(signal, to: id)
+        case .startIfReady(let task): startIfReady(task, context, table)
+        case .removeOnceStored(let id): reaper.add(id, table)
+        case .settle(let id): settle(id)
+        }
+    }
+
+    /// Takes in what the runner reports about a container.
+    mutating func handle(
+        _ event: ContainerEvent, of id: ContainerID, _ context: ExecutionContext,
+        _ table: TableReplica, _ membership: Membership
+    ) -> [Action] {
+        guard let allocation = live(id) else { return cleanUp(id, after: event) }
+        switch event {
+        case .created:
+            allocations[id]?.isCreated = true
+            return [.scheduler(.containerCreated)] + startIfReady(id.task, context, table)
+        case .started: return started(allocation, context)
+        case .noted(let text): allocations[id]?.note = TaskOutcome.cut(text)
+        case .used(let usage): allocations[id]?.usage = usage
+        case .stopped(let time): allocations[id]?.ended = time
+        case .exited(let status): return exited(allocation, status, reason: "", context)
+        case .failed(let failure):
+            let status = ExitStatus(code: failure.code)
+            return exited(allocation, status, reason: failure.message, context)
+        case .vanished(let reason):
+            return [markEnded(allocation), .container(id, .remove)]
+                + vanished(allocation, reason, pausesNode: true, context, table, membership)
+        case .declined(let reason):
+            return [markEnded(allocation), .container(id, .remove)]
+                + vanished(allocation, reason, pausesNode: false, context, table, membership)
+        }
+        return []
+    }
+
+    /// Acts on a deadline, if it still matters.
+    mutating func expired(
+        _ timer: Timer, _ context: ExecutionContext, _ table: TableReplica, _ membership: Membership
+    ) -> [Action] {
+        switch timer {
+        case .graceEnded(let id): live(id) == nil ? [] : [.container(id, .kill)]
+        case .creationOverdue(let id): creationOverdue(id, context, table, membership)
+        case .timedOut(let id): end(id, because: .timedOut, context)
+        }
+    }
+
+    /// Creates the containers that waited for this image.
+    mutating func imageArrived(_ image: ImageDigest, at now: Instant) -> [Action] {
+        imageWaits.removeAll(for: image).flatMap { create($0, at: now) }
+    }
+
+    /// Ends the waits for an image that can't be fetched; returns the containers that waited.
+    mutating func imageFailed(_ image: ImageDigest) -> [ContainerID] {
+        imageWaits.removeAll(for: image)
+    }
+
+    /// This node's changes to a task are on disk: its exited containers can go.
+    mutating func taskStored(_ task: TaskID, _ table: TableReplica) -> [Action] {
+        reaper.reap(task, table)
+    }
+
+    /// The disk refused a write of the task table.
+    func freeDiskSpace() -> [Action] { reaper.freeDiskSpace() }
+
+    /// A new session has kept this claim; if it was forfeited meanwhile, it must be released.
+    mutating func claimKept(_ id: ContainerID) {
+        if allocations[id]?.endCause == .forfeited { allocations[id]?.endCause = .handedBack }
+    }
+
+    // MARK: Queries
+
+    /// Whether the node holds no claim.
+    var isEmpty: Bool { allocations.isEmpty }
+
+    /// Whether the node holds this claim.
+    func holds(_ id: ContainerID) -> Bool { allocations[id] != nil }
+
+    /// Whether the node holds this claim, and its program has not ended.
+    func isLive(_ id: ContainerID) -> Bool { live(id) != nil }
+
+    /// The claims whose allocation meets a condition, in order.
+    func claims(where isIncluded: (Allocation) -> Bool = { _ in true }) -> [ContainerID] {
+        allocations.values.filter(isIncluded).map(\.id).sorted()
+    }
+
+    /// Whether a container may be alive on this machine that no session keeps.
+    var hasUnleasedContainers: Bool {
+        isAdopting || !orphans.isEmpty || allocations.values.contains { $0.endCause == .forfeited }
+    }
+
+    /// How many containers are stuck in creation.
+    var stuckCount: Int { stuck.count }
+
+    /// What those containers reserve.
+    var stuckResources: Resources { stuck.values.reduce(.zero) { $0 + $1.spec.resources } }
+
+    /// Whether a claim of this node needs the image.
+    func usesImage(_ image: ImageDigest) -> Bool {
+        allocations.values.contains { $0.spec.rootfs.imageDigest == image }
+    }
+
+    /// How far each live container's measured use exceeds its reservation.
+    func overuse(in uses: [MeasuredUse]) -> [MeasuredUse] {
+        uses.compactMap { use in
+            live(use.container).map {
+                MeasuredUse(container: use.container, resources: $0.spec.overuse(at: use.resources))
+            }
+        }
+    }
+
+    private func live(_ id: ContainerID) -> Allocation? {
+        allocations[id].flatMap { $0.phase == .ended ? nil : $0 }
+    }
+
+    // MARK: Starting
+
+    private mutating func run(_ claim: Claim, _ context: ExecutionContext) -> [Action] {
+        let allocation = Allocation(
+            claim: claim, claimed: context.wallTime, pressureReports: context.pressureReports,
+            phase: .creating)
+        let actions = [add(allocation)] + AttemptReport(allocation, context).claimed()
+        guard let image = claim.spec.rootfs.imageDigest else {
+            return actions + create(claim.id, at: context.now)
+        }
+        imageWaits.add(claim.id, for: image)
+        return actions + [.images(.need(image))]
+    }
+
+    /// Stores an allocation; its resources stay reserved until its program has ended.
+    private mutating func add(_ allocation: Allocation) -> Action {
+        allocations[allocation.id] = allocation
+        return .scheduler(.reserved(allocation.spec.resources))
+    }
+
+    private mutating func create(_ id: ContainerID, at now: Instant) -> [Action] {
+        guard let spec = allocations[id]?.spec else { return [] }
+        allocations[id]?.isCreateRequested = true
+        return [
+            .timer(.supervisor(.creationOverdue(id)), due: now + Self.creationTimeMax),
+            .container(id, .create(spec)),
+        ]
+    }
+
+    /// Starts a created container once the disk has stored, or refused, its attempt.
+    ///
+    /// A restarted daemon takes a container without a row for an orphan, and the task would run
+    /// twice.
+    private mutating func startIfReady(
+        _ task: TaskID, _ context: ExecutionContext, _ table: TableReplica
+    ) -> [Action] {
+        guard let row = table.record(task)?.attempts.last(where: { $0.node == context.node }),
+            let allocation = allocations[ContainerID(task: task, token: row.token)],
+            allocation.isCreated, allocation.phase == .creating
+        else { return [] }
+        let id = allocation.id
+        // A container that must end needs no row.
+        if let cause = allocation.endCause { return kill(id, because: cause) }
+        guard !table.isStoring(task) || table.isRefused(task) else { return [] }
+        guard context.isLeaseHeld || mutation.isOn(.startsUnchecked) else {
+            // Nothing has run. Without a lease the claim is lost, or is handed back.
+            let cause: EndCause = allocation.isLeaseBound ? .forfeited : .handedBack
+            allocations[id]?.endCause = cause
+            return kill(id, because: cause)
+        }
+        allocations[id]?.phase = .starting
+        return [.container(id, .start)]
+    }
+
+    private mutating func started(_ starting: Allocation, _ context: ExecutionContext) -> [Action] {
+        let id = starting.id
+        var allocation = starting
+        allocation.phase = .running
+        allocation.started = context.wallTime
+        allocation.signals = []
+        allocations[id] = allocation
+        var actions: [Action] = starting.signals.map { .container(id, .signal($0)) }
+        actions += AttemptReport(allocation, context).running()
+        if let timeout = allocation.spec.timeout {
+            actions.append(.timer(.supervisor(.timedOut(id)), due: context.now + timeout))
+        }
+        return actions + stopIfDecided(allocation, context)
+    }
+
+    private mutating func send(_ signal: Int32, to id: ContainerID) -> [Action] {
+        guard let allocation = live(id) else { return [] }
+        if allocation.phase == .running { return [.container(id, .signal(signal))] }
+        if allocation.signals.count < Allocation.signalsMax {
+            allocations[id]?.signals.append(signal)
+        }
+        return []
+    }
+
+    // MARK: Stopping
+
+    /// Decides that a container must end; the first cause stands, except against a lost lease.
+    private mutating func end(
+        _ id: ContainerID, because cause: EndCause, _ context: ExecutionContext
+    ) -> [Action] {
+        guard var allocation = live(id), allocation.endCause == nil || cause == .forfeited
+        else { return [] }
+        allocation.endCause = cause
+        allocation.endDecided = context.now
+        allocations[id] = allocation
+        return stopIfDecided(allocation, context)
+    }
+
+    private mutating func stopIfDecided(
+        _ allocation: Allocation, _ context: ExecutionContext
+    ) -> [Action] {
+        guard let cause = allocation.endCause else { return [] }
+        let id = allocation.id
+        let graceEnd = context.now + allocation.spec.grace
+        switch allocation.phase {
+        case .creating:
+            let due = context.now + Self.abortTimeMax
+            return [.timer(.supervisor(.creationOverdue(id)), due: due)]
+                + abortCreation(allocation, because: cause, context)
+        case .starting where cause != .forfeited:
+            // It may be running already. `.started` will find the cause, and stop it.
+            return [.timer(.supervisor(.graceEnded(id)), due: graceEnd + Self.abortTimeMax)]
+        case .running where cause != .forfeited:
+            return [
+                .container(id, .noteEnd(cause)),
+                .container(id, .stop(allocation.spec.options.stopSignal)),
+                .timer(.supervisor(.graceEnded(id)), due: graceEnd),
+            ]
+        case .starting, .running: return kill(id, because: cause)
+        case .ended: return []
+        }
+    }
+
+    private mutating func abortCreation(
+        _ allocation: Allocation, because cause: EndCause, _ context: ExecutionContext
+    ) -> [Action] {
+        if imageWaits.remove(allocation) {
+            let reason = AttemptReason.endedBeforeCreation
+            return exited(allocation, ExitStatus(code: 125), reason: reason, context)
+        }
+        // Otherwise `.created` will find the cause, and kill the container.
+        let killsNow = allocation.isCreated || cause == .forfeited
+        return killsNow ? kill(allocation.id, because: cause) : []
+    }
+
+    /// Records the cause first: the next daemon would take the kill for the program's own exit.
+    private func kill(_ id: ContainerID, because cause: EndCause) -> [Action] {
+        [.container(id, .noteEnd(cause)), .container(id, .kill)]
+    }
+
+    private mutating func forfeit(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
+        guard allocations[id]?.phase == .ended else { return end(id, because: .forfeited, context) }
+        // The end is in the table, but the lock may never have heard of it. This node may be the
+        // only one that can close the task.
+        allocations[id] = nil
+        return [.reconsider(id.task)]
+    }
+
+    /// The runner hangs, perhaps on a network volume that is down.
+    ///
+    /// Nothing has run, and a container that appears late is killed. It keeps its resources until
+    /// then, so a node that can't create any container fills up and stops claiming.
+    private mutating func creationOverdue(
+        _ id: ContainerID, _ context: ExecutionContext, _ table: TableReplica,
+        _ membership: Membership
+    ) -> [Action] {
+        guard let allocation = allocations[id], allocation.phase == .creating,
+            allocation.isCreateRequested
+        else { return [] }
+        // The disk has neither stored nor refused the attempt.
+        if allocation.isCreated { return end(id, because: .handedBack, context) }
+        allocations[id]?.phase = .ended
+        stuck[id] = allocation
+        var actions: [Action] = []
+        var reason = AttemptReason.endedDuringCreation
+        if allocation.endCause == nil {
+            reason = AttemptReason.creationTimedOut(after: Self.creationTimeMax)
+            actions.append(.notice(.warning, "task \(id.task): \(reason)"))
+        }
+        // The task's own image or volume may be the cause, so other tasks go on.
+        return actions + vanished(allocation, reason, pausesNode: false, context, table, membership)
+    }
+
+    // MARK: Ended containers
+
+    private mutating func markEnded(_ allocation: Allocation) -> Action {
+        allocations[allocation.id]?.phase = .ended
+        return .scheduler(.released(allocation))
+    }
+
+    private mutating func exited(
+        _ allocation: Allocation, _ exit: ExitStatus, reason: String, _ context: ExecutionContext
+    ) -> [Action] {
+        var allocation = allocation
+        var actions = [markEnded(allocation)]
+        if allocation.endCause == .forfeited {
+            allocations[allocation.id] = nil
+        } else if allocation.exitedBeforeDecision(by: context.clock) {
+            allocation.endCause = nil
+        }
+        actions += AttemptReport(allocation, context).exited(exit, reason: reason)
+        switch allocation.endCause {
+        case .timedOut where exit.code != 0, nil:
+            return actions + [.supervisor(.removeOnceStored(allocation.id))]
+        case .forfeited, .handedBack, .canceled, .timedOut:
+            // If the cause could not be recorded, a restarted daemon would take the container's
+            // exit for the program's own, or for a success.
+            return actions + [.container(allocation.id, .remove)]
+        }
+    }
+
+    private mutating func vanished(
+        _ allocation: Allocation, _ reason: String, pausesNode: Bool, _ context: ExecutionContext,
+        _ table: TableReplica, _ membership: Membership
+    ) -> [Action] {
+        let id = allocation.id
+        let report = AttemptReport(allocation, context)
+        if allocation.endCause == .forfeited { allocations[id] = nil }
+        guard allocation.endCause == nil, allocation.phase == .creating else {
+            return report.vanished(reason: reason)
+        }
+        let backoff = RestartBackoff.delay(afterFailedCreation: id.token, of: table.record(id.task))
+        let actions = report.neverRan(reason: reason, backoff: backoff)
+        guard allocation.isCreateRequested else { return actions }
+        // A node that creates no containers stays the least loaded one, and would get the same
+        // task again after each backoff.
+        if Eligibility.anyPeerMayRun(allocation.spec, membership) {
+            allocations[id]?.yieldedUntil = context.now + backoff * 2 + RestartBackoff.delayMin
+        }
+        return pausesNode ? [.scheduler(.creationFailed(id.task, reason))] + actions : actions
+    }
+
+    private mutating func settle(_ id: ContainerID) -> [Action] {
+        guard let allocation = allocations[id], allocation.phase == .ended else { return [] }
+        allocations[id] = nil
+        guard let end = allocation.yieldedUntil else { return [.reconsider(id.task)] }
+        return [.reconsider(id.task), .scheduler(.yielded(id.task, until: end))]
+    }
+
+    /// Makes sure that nothing is left of a container without a live allocation.
+    private mutating func cleanUp(_ id: ContainerID, after event: ContainerEvent) -> [Action] {
+        switch event {
+        case .created, .started: return kill(id, because: .forfeited)
+        case .noted, .used, .stopped: return []
+        case .exited, .failed, .vanished, .declined:
+            var actions: [Action] = [.container(id, .remove)]
+            if let late = stuck.removeValue(forKey: id) {
+                actions.append(.scheduler(.released(late)))
+            }
+            if orphans.remove(id) != nil { actions.append(.unleasedContainerEnded) }
+            return actions
+        }
+    }
+
+    // MARK: Adoption
+
+    /// Returns the containers of an earlier daemon; pass each to `adopt`, then call `endAdoption`.
+    mutating func beginAdoption() -> [AdoptedContainer] {
+        isAdopting = true
+        defer { inherited = [] }
+        return inherited
+    }
+
+    /// Every inherited container is accounted for.
+    mutating func endAdoption() { isAdopting = false }
+
+    /// Takes over a container of an earlier daemon, or disposes of it.
+    mutating func adopt(
+        _ container: AdoptedContainer, _ context: ExecutionContext, _ table: TableReplica,
+        _ membership: Membership
+    ) -> [Action] {
+        let id = container.id
+        guard let record = table.record(id.task), record.outcome == nil,
+            let row = record.attempts.last(where: {
+                $0.token == id.token && $0.node == context.node
+            })
+        else { return discard(container) }
+        var allocation = Allocation(adopting: container, row, record.spec, context)
+        switch container.state {
+        case .started where allocation.endCause != .forfeited:
+            return resume(allocation, age: container.age, row, record, context)
+        case .created, .started, .noted, .used, .stopped:
+            // A container that was created and never started is no attempt.
+            if container.state == .created { allocation.phase = .creating }
+            let cause = allocation.endCause ?? .handedBack
+            allocation.endCause = cause
+            return [add(allocation)] + kill(id, because: cause)
+        case .exited, .failed, .vanished, .declined:
+            return [add(allocation)] + handle(container.state, of: id, context, table, membership)
+        }
+    }
+
+    /// Goes on supervising a program that is still running.
+    private mutating func resume(
+        _ allocation: Allocation, age: Duration?, _ row: AttemptRow, _ record: TaskRecord,
+        _ context: ExecutionContext
+    ) -> [Action] {
+        let id = allocation.id
+        var allocation = allocation
+        // The wall clock may have been set since the start, so it is the last resort.
+        let runTime = max(age ?? allocation.started.map { context.wallTime - $0 } ?? .zero, .zero)
+        var actions: [Action]
+        if row.phase < .running {
+            // The daemon ended before it could report the start.
+            allocation.started = context.wallTime + (.zero - runTime)
+            actions = [add(allocation)] + AttemptReport(allocation, context).running()
+        } else {
+            actions = [add(allocation), .replicateLog(id)]
+        }
+        // The earlier daemon may have died before it sent the stop signal.
+        if allocation.endCause != nil { return actions + stopIfDecided(allocation, context) }
+        if let timeout = allocation.spec.timeout {
+            let due = context.now + timeout - min(runTime, timeout)
+            actions.append(.timer(.supervisor(.timedOut(id)), due: due))
+        }
+        if record.isCancelRequested { actions.append(.supervisor(.end(id, because: .canceled))) }
+        return actions
+    }
+
+    /// Disposes of a container whose attempt is not in the table, or whose task has ended.
+    private mutating func discard(_ container: AdoptedContainer) -> [Action] {
+        switch container.state {
+        case .created, .started, .noted, .used, .stopped:
+            orphans.insert(container.id)
+            // Peers may tell the table of the attempt before the next daemon looks.
+            return kill(container.id, because: .forfeited)
+        case .exited, .failed, .vanished, .declined:
+            return [.container(container.id, .remove)]
+        }
+    }
+}

@@ -1,0 +1,16 @@
+import Model
+
+/// What the container supervisor reads about the rest of the node at one instant.
+struct ExecutionContext {
+    let node: NodeID
+    let now: Instant
+    let clock: WallClock
+    /// Whether the node holds a lease that has not expired.
+    let isLeaseHeld: Bool
+    /// When the guard ends the lease-bound containers, as it was last told.
+    let guardDeadline: Instant?
+    /// How many pressure reports the machine has sent; see `Stealer.release`.
+    let pressureReports: Int
+
+    var wallTime: WallTime { clock.time(at: now) }
+}

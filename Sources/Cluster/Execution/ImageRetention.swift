@@ -1,0 +1,21 @@
+import Model
+
+/// Decides which images the local store must not evict.
+enum ImageRetention {
+    /// Those of the stored images that are still needed.
+    ///
+    /// Until a task has ended it needs the image that its name meant at submission, whichever node
+    /// runs it and whatever the name means by then.
+    static func needed(
+        of stored: [ImageDigest], _ images: ImageReplica, _ supervisor: ContainerSupervisor,
+        _ table: TableReplica
+    ) -> Set<ImageDigest> {
+        let kept = Set(
+            stored.filter { digest in
+                let origins = images.catalog.origins(of: digest)
+                return origins.contains(images.node) || supervisor.usesImage(digest)
+                    || (!origins.isEmpty && images.isKeeper(of: digest))
+            })
+        return kept.union(table.imagesOfOpenTasks(among: Set(stored).subtracting(kept)))
+    }
+}

@@ -1,0 +1,70 @@
+import Gossip
+import Lock
+import Model
+
+/// What a component asks `Node` to do.
+///
+/// A component changes its own state, and returns a list of actions. `Node` performs them in order,
+/// and each may call into any component, the same one included. So a step that depends on the
+/// result of an earlier action must be an action itself, such as `removeOnceStored`.
+enum Action {
+    // MARK: For the outside world
+
+    /// Hand an effect to the driver.
+    case emit(NodeEffect)
+    /// Write rows to disk, and tell their owner the result.
+    case persist([DurableWrite], for: DiskTickets.Owner)
+    /// Call a component back at this time.
+    case timer(NodeTimer, due: Instant)
+
+    // MARK: For the replicated protocols
+
+    case gossip(GossipEvent)
+    case table(TableEvent)
+    case lock(LockEvent)
+    case images(ImageEvent)
+
+    // MARK: For other components
+
+    case scheduler(Scheduler.Event)
+    case supervisor(ContainerSupervisor.Command)
+    /// Look at a task again, after anything about it has changed.
+    case reconsider(TaskID)
+    /// Keep the tail of this container's log on other nodes.
+    case replicateLog(ContainerID)
+    /// End every container of this node.
+    case endAllContainers(because: EndCause)
+    /// A container that no session kept has ended; guard and session may have waited for that.
+    case unleasedContainerEnded
+    /// The node stays in the cluster after all, and takes work again.
+    case abortLeave
+}
+
+/// Shorthands for frequent actions.
+extension Action {
+    static func reply(_ request: RequestID, _ reply: NodeReply) -> Action {
+        .emit(.reply(request, reply))
+    }
+
+    static func refuse(_ request: RequestID, _ refusal: Refusal) -> Action {
+        .emit(.reply(request, .refused(refusal)))
+    }
+
+    static func container(_ id: ContainerID, _ command: ContainerCommand) -> Action {
+        .emit(.container(id, command))
+    }
+
+    /// Sends a message over the stream to a member; it may be lost.
+    static func send(_ message: PeerMessage, to peer: NodeID) -> Action {
+        .gossip(.send(payload: message.encoded, to: peer, via: .stream))
+    }
+
+    static func observe(_ observation: Observation) -> Action { .emit(.observe(observation)) }
+
+    static func notice(_ severity: Observation.Severity, _ text: String) -> Action {
+        .observe(.notice(severity, text))
+    }
+
+    /// Counts a peer's message as dropped; the reason is the label of a metric.
+    static func drop(_ reason: String) -> Action { .observe(.dropped(reason: reason)) }
+}

@@ -1,0 +1,69 @@
+import Gossip
+import Model
+
+extension Membership {
+    /// Restores a node's membership from its disk, or starts an empty one.
+    ///
+    /// - Throws: When disk and origin contradict each other, the rows can't be read, or the node is
+    ///   no longer a member.
+    static func boot(
+        _ boot: NodeBoot, _ configuration: NodeConfiguration, _ origin: NodeOrigin, seed: UInt64,
+        at now: Instant
+    ) throws(Refusal) -> Membership {
+        let isEmpty = boot.image[.identity].isEmpty
+        if origin == .resume, isEmpty { throw Refusal(.conflict, "the data directory is empty") }
+        if origin != .resume, !isEmpty {
+            throw Refusal(.conflict, "the data directory already belongs to a cluster")
+        }
+        var genesis: Genesis?
+        if case .found(let nonce) = origin {
+            genesis = Genesis(founder: boot.key.publicKey, nonce: nonce)
+        }
+        let membership: Membership
+        do {
+            membership = try Membership(
+                key: boot.key, next: boot.nextKey, bootID: boot.bootID,
+                scheme: configuration.signatures,
+                configuration: GossipConfiguration(of: configuration),
+                metadata: configuration.metadata, advertise: configuration.advertise,
+                genesis: genesis, restored: boot.image, seed: seed, wallTime: boot.wallTime,
+                at: now)
+        } catch {
+            throw Refusal(.storage, "the membership rows on disk can't be read (\(error))")
+        }
+        if let refusal = membership.evictionRefusal { throw refusal }
+        if membership.isSuperseded { throw .keySuperseded }
+        return membership
+    }
+}
+
+extension NodeOrigin {
+    /// Whether the node founds its cluster with this start.
+    package var isFounding: Bool {
+        if case .found = self { true } else { false }
+    }
+}
+
+extension NodeConfiguration {
+    /// What the node tells about itself.
+    var metadata: NodeMetadata {
+        NodeMetadata(
+            name: name, version: version, capacity: capacity, labels: labels,
+            isEligible: takesTasks, profile: profile)
+    }
+}
+
+extension TableConfiguration {
+    init(of configuration: NodeConfiguration) {
+        self.init(retention: configuration.retention)
+        newerFields = configuration.newerFields
+        mutation = configuration.tableMutation
+    }
+}
+
+extension GossipConfiguration {
+    init(of configuration: NodeConfiguration) {
+        self.init(profile: configuration.profile)
+        mutation = configuration.gossipMutation
+    }
+}

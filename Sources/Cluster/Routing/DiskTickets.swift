@@ -1,0 +1,32 @@
+import Gossip
+import Lock
+import Model
+
+/// Remembers who waits for each disk write.
+struct DiskTickets: Sendable {
+    /// Who is told the result of a write.
+    enum Owner: Sendable {
+        case table(TableTicket)
+        case lock(LockTicket)
+        case images(ImageTicket)
+        /// The rows of a rotated key; the driver then stores the key itself.
+        case key(PublicKey)
+        /// A client, which then gets this reply.
+        case client(RequestID, NodeReply)
+        /// The rows that make the node a member, and the client that asked it to join, if any.
+        case membership(RequestID?)
+    }
+
+    private var owners: [PersistTicket: Owner] = [:]
+    private var last = PersistTicket(0)
+
+    /// Issues the ticket for a write; the owner is `nil` when nobody waits for it.
+    mutating func issue(for owner: Owner?) -> PersistTicket {
+        last = PersistTicket(last.value + 1)
+        owners[last] = owner
+        return last
+    }
+
+    /// Returns a ticket's owner, once.
+    mutating func redeem(_ ticket: PersistTicket) -> Owner? { owners.removeValue(forKey: ticket) }
+}

@@ -1,0 +1,48 @@
+import Gossip
+import Lock
+import Model
+
+/// Tracks what membership and the other parts last told each other, so that only changes are passed on.
+struct MembershipFeed: Sendable {
+    /// The members as the other parts need them.
+    struct Update {
+        /// Every member, for the lock's choice of voters.
+        let members: [LockMember]
+        /// The reachable peers; `nil` when they are the same as in the last update.
+        let changedPeers: [NodeID]?
+    }
+
+    private var revision: UInt64 = 0
+    /// The reachable peers in the last update; `nil` before the first one.
+    private var peers: [NodeID]?
+    /// The table's digest that membership piggybacks on its probes.
+    private var digest: TableDigest?
+
+    /// Whether the last update had a reachable peer.
+    var hasPeers: Bool { peers?.isEmpty == false }
+
+    /// Whether the last update was made from this revision of the members.
+    func isCurrent(_ revision: UInt64) -> Bool { self.revision == revision }
+
+    /// Reads the current members.
+    mutating func update(from membership: Membership) -> Update {
+        revision = membership.revision
+        let node = membership.id
+        var reachable: [NodeID] = []
+        var members: [LockMember] = []
+        reachable.reserveCapacity(membership.memberCount)
+        members.reserveCapacity(membership.memberCount)
+        membership.forEachMember { member, state, since, labels in
+            if member != node, state.isInReach { reachable.append(member) }
+            members.append(LockMember(member, state, since: since, labels: labels))
+        }
+        defer { peers = reachable }
+        return Update(members: members, changedPeers: reachable == peers ? nil : reachable)
+    }
+
+    /// Records the table's digest; returns whether it has changed.
+    mutating func update(digest: TableDigest) -> Bool {
+        defer { self.digest = digest }
+        return self.digest != digest
+    }
+}

@@ -1,0 +1,96 @@
+import Gossip
+import Lock
+import Model
+
+/// Routes the components' actions, and feeds events to the protocols.
+extension Node {
+    /// Performs actions in order.
+    mutating func perform(_ actions: [Action], at now: Instant, emit: (NodeEffect) -> Void) {
+        for action in actions { perform(action, at: now, emit: emit) }
+    }
+
+    private mutating func perform(_ action: Action, at now: Instant, emit: (NodeEffect) -> Void) {
+        switch action {
+        case .emit(let effect): emit(effect)
+        case .persist(let rows, let owner): emit(.persist(rows, tickets.issue(for: owner)))
+        case .timer(let timer, let due): clock.schedule(timer, due: due)
+        case .gossip(let event): gossip(event, at: now, emit: emit)
+        case .table(let event): table(event, at: now, emit: emit)
+        case .lock(let event): lock(event, at: now, emit: emit)
+        case .images(let event): images(event, at: now, emit: emit)
+        case .scheduler(let event): perform(scheduler.handle(event, at: now), at: now, emit: emit)
+        case .supervisor(let command): supervisor(command, at: now, emit: emit)
+        case .reconsider(let task): reconsider(task, at: now, emit: emit)
+        case .replicateLog(let id): perform(logs.replicate(id, at: now), at: now, emit: emit)
+        case .endAllContainers(let cause):
+            for id in supervisor.claims() {
+                supervisor(.end(id, because: cause), at: now, emit: emit)
+            }
+        case .unleasedContainerEnded:
+            perform(lease.armGuardIfSafe(supervisor), at: now, emit: emit)
+            openSessionIfSafe(at: now, emit: emit)
+        case .abortLeave:
+            lifecycle.abortLeave()
+            table(.stay, at: now, emit: emit)
+            openSessionIfSafe(at: now, emit: emit)
+            scheduler.wake()
+        }
+    }
+
+    // MARK: Protocols
+
+    mutating func gossip(_ event: GossipEvent, at now: Instant, emit: (NodeEffect) -> Void) {
+        if feed.update(digest: table.digest) { membership.rider = table.digestBytes }
+        membership.handle(event, at: now) { effects.append(.gossip($0)) }
+        drainEffects(at: now, emit: emit)
+    }
+
+    mutating func table(_ event: TableEvent, at now: Instant, emit: (NodeEffect) -> Void) {
+        table.handle(event, at: now) { effects.append(.table($0)) }
+        drainEffects(at: now, emit: emit)
+    }
+
+    mutating func lock(_ event: LockEvent, at now: Instant, emit: (NodeEffect) -> Void) {
+        guard !membership.isProving else { return }
+        lock.handle(event, at: now) { effects.append(.lock($0)) }
+        drainEffects(at: now, emit: emit)
+    }
+
+    mutating func images(_ event: ImageEvent, at now: Instant, emit: (NodeEffect) -> Void) {
+        images.handle(event, at: now) { effects.append(.images($0)) }
+        drainEffects(at: now, emit: emit)
+    }
+
+    private mutating func drainEffects(at now: Instant, emit: (NodeEffect) -> Void) {
+        guard effects.beginDraining() else { return }
+        while let effect = effects.next() {
+            switch effect {
+            case .gossip(let effect): apply(effect, at: now, emit: emit)
+            case .table(let effect): apply(effect, at: now, emit: emit)
+            case .lock(let effect): apply(effect, at: now, emit: emit)
+            case .images(let effect): apply(effect, at: now, emit: emit)
+            }
+        }
+    }
+
+    // MARK: Containers
+
+    mutating func supervisor(
+        _ command: ContainerSupervisor.Command, at now: Instant, emit: (NodeEffect) -> Void
+    ) {
+        perform(supervisor.handle(command, executionContext(at: now), table), at: now, emit: emit)
+    }
+
+    mutating func container(
+        _ id: ContainerID, _ event: ContainerEvent, at now: Instant, emit: (NodeEffect) -> Void
+    ) {
+        let actions = supervisor.handle(event, of: id, executionContext(at: now), table, membership)
+        perform(actions, at: now, emit: emit)
+    }
+
+    func executionContext(at now: Instant) -> ExecutionContext {
+        ExecutionContext(
+            node: id, now: now, clock: clock.wall, isLeaseHeld: lock.holdsLease(at: now),
+            guardDeadline: lease.guardDeadline, pressureReports: scheduler.stealer.reportCount)
+    }
+}

@@ -1,0 +1,176 @@
+package import Gossip
+import Lock
+package import Model
+package import Raft
+
+/// What the driver, the API and the simulator can read from a node.
+extension Node {
+    // MARK: Members
+
+    /// The node's identity.
+    package var id: NodeID { membership.id }
+
+    /// The cluster that the node belongs to; `nil` before it has joined one.
+    package var clusterID: ClusterID? { membership.clusterID }
+
+    /// Whether the node belongs to a cluster.
+    package var isMember: Bool { membership.isMember }
+
+    /// Why the node can't serve clients; `nil` when it can.
+    package var hindrance: Refusal? { membership.evictionRefusal ?? (isMember ? nil : .notMember) }
+
+    /// How many members look alive from here, this node included.
+    package var aliveCount: Int { membership.aliveCount }
+
+    /// Every member's name, in order of node IDs; several may have the same name.
+    package var memberNames: [(id: NodeID, name: String)] {
+        membership.members.map { ($0.id, $0.name) }
+    }
+
+    /// The membership view, in order of node IDs.
+    package func nodes(at now: Instant) -> [NodeStatus] {
+        StatusReport.members(
+            membership, lock, scheduler.holders, isActive: lifecycle.phase == .active)
+    }
+
+    /// Who is at the other end of a stream, by the ID of the key that it has proven.
+    package func standing(ofKey key: NodeID) -> StreamStanding { membership.standing(ofKey: key) }
+
+    /// The join tokens that this node has issued and that have not expired.
+    package func tokens(at now: Instant) -> [TokenStatus] { membership.tokenStatuses(at: now) }
+
+    // MARK: Tasks
+
+    /// How many tasks one page of the list scans; the node does nothing else meanwhile.
+    package static let listedMax = 128
+
+    /// What is known about a task; `nil` when there is no such task here.
+    package func task(_ id: TaskID) -> TaskStatus? {
+        guard let record = table.record(id) else { return nil }
+        return StatusReport.task(record, QuorumLoss(lock, membership), membership, scheduler)
+    }
+
+    /// The tasks in some states among the next `listedMax` of all, in order of submission.
+    ///
+    /// - Returns: These, and where to look next; `nil` when there are no more tasks.
+    package func tasks(
+        from first: TaskID?, in states: Set<TaskState>
+    ) -> (found: [TaskStatus], next: TaskID?) {
+        let quorumLoss = QuorumLoss(lock, membership)
+        let (records, next) = table.records(from: first, atMost: Node.listedMax)
+        let found = records.filter { states.contains($0.state) }
+        return (found.map { StatusReport.task($0, quorumLoss, membership, scheduler) }, next)
+    }
+
+    /// How many tasks are known, by their state.
+    package var taskCounts: [TaskState: Int] { table.stateCounts }
+
+    /// The tasks whose ID begins or ends with `fragment`, at most a handful, in rising order.
+    package func find(_ fragment: String) -> [TaskID] { table.ids(matching: fragment) }
+
+    /// Whether the lock has committed the task's end, as far as this node knows.
+    package func hasEnded(_ id: TaskID) -> Bool { table.record(id)?.outcome != nil }
+
+    /// A task's newest attempt, when the node with the output of this earlier one is unreachable.
+    package func attempt(afterLost token: FencingToken, of id: TaskID) -> FencingToken? {
+        guard let newest = table.record(id)?.latestAttempt?.token, newest > token,
+            let lost = table.attempt(ContainerID(task: id, token: token)),
+            lost.node != self.id, !membership.isReachable(lost.node)
+        else { return nil }
+        return newest
+    }
+
+    /// For each member, why it has not taken a task; empty when there is no such task.
+    package func why(_ id: TaskID, at now: Instant) -> [NodeVerdict] {
+        table.record(id).map { placement(of: $0, at: now).verdicts } ?? []
+    }
+
+    /// Why no reachable member can run a queued task; `nil` when one may, as far as is known.
+    package func hindranceEverywhere(to id: TaskID, at now: Instant) -> String? {
+        guard let record = table.record(id), record.state == .queued else { return nil }
+        return placement(of: record, at: now).clusterWideObstacle
+    }
+
+    private func placement(of record: TaskRecord, at now: Instant) -> PlacementReport {
+        let quorumLoss = QuorumLoss(lock, membership)
+        return PlacementReport(
+            record: record, node: id, members: nodes(at: now), scheduler: scheduler,
+            images: images, quorumLoss: quorumLoss,
+            absentHolder: StatusReport.absentHolder(of: record, quorumLoss, membership, scheduler),
+            isLeaseHeld: lock.holdsLease(at: now), stuckCount: supervisor.stuckCount)
+    }
+
+    // MARK: Images
+
+    /// The cluster's images by name, as far as this node knows.
+    package var imageNames: [(name: ImageName, entry: ImageEntry)] {
+        images.catalog.listed.map { ($0.name, $0.entry) }
+    }
+
+    /// What a name stands for in any of its spellings, as far as this node knows.
+    package func image(named name: ImageName) -> ImageEntry? { images.catalog.resolve(name)?.entry }
+
+    /// Those of the store's images that it must not evict to make room.
+    package func needed(of stored: [ImageDigest]) -> Set<ImageDigest> {
+        ImageRetention.needed(of: stored, images, supervisor, table)
+    }
+
+    // MARK: The lock
+
+    /// Whether the node holds a lease, as far as it knows.
+    package var hasLease: Bool { lock.session != nil }
+
+    /// The last entry of the lock's log that this node has applied, 0 when it has none.
+    package var lockAppliedIndex: UInt64 { lock.appliedIndex }
+
+    /// The lock's replicated table and how far it is applied: equal bytes for equal indices.
+    package var lockState: (appliedIndex: UInt64, bytes: [UInt8]) {
+        (lock.appliedIndex, lock.tableBytes)
+    }
+
+    /// How far the lock's log is committed as far as this node knows, and in which generation.
+    package var lockCommitted: FencingToken {
+        FencingToken(generation: lock.generation, index: lock.commitIndex)
+    }
+
+    /// The committed entries of the lock's log after `index`, in order: equal on all voters.
+    package func lockEntries(after index: UInt64) -> [RaftEngine.CommittedEntry] {
+        lock.committedEntries(after: index)
+    }
+
+    /// Every set of voters of which this node knows that a majority is needed.
+    package var lockVoterSets: [[NodeID]] { lock.voterSets }
+
+    // MARK: For the simulator's checks
+
+    /// The table as bytes: equal on nodes that know the same.
+    package func tableBytes() -> [UInt8] { table.canonicalBytes() }
+
+    /// The encoded fields of a task's record that this version does not know.
+    package func newerFields(of task: TaskID) -> [UInt8] {
+        var writer = ByteWriter()
+        table.record(task)?.unknown.encode(into: &writer)
+        return writer.bytes
+    }
+
+    /// The queues that grow with the load, each with its bound.
+    package var queues: [NodeQueue] {
+        [
+            NodeQueue(
+                name: "requests that wait for disks", count: writes.count,
+                countMax: PendingWrites.countMax),
+            NodeQueue(
+                name: "readings of logs", count: logs.readCount, countMax: LogService.readsMax),
+            NodeQueue(name: "effects that nobody has performed", count: effects.count, countMax: 0),
+            NodeQueue(
+                name: "candidates to steal", count: scheduler.stealer.candidateCount,
+                countMax: table.heldMax),
+            NodeQueue(
+                name: "rumours", count: membership.rumourCount,
+                countMax: GossipConfiguration.rumoursMax),
+            NodeQueue(
+                name: "writes of the lock that the disk has not taken",
+                count: lock.unwrittenCount, countMax: LockNode.unwrittenCountMax),
+        ] + table.queues
+    }
+}

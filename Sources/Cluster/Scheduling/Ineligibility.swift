@@ -1,0 +1,54 @@
+/// Why a node can't run a task, however much room it has.
+enum Ineligibility: Hashable, Sendable {
+    /// The node has no container runtime.
+    case noRuntime
+    /// The node accepts no tasks: it is draining or leaving, or a peer has not said why.
+    case notAccepting
+    /// The task is constrained to a label that the node lacks.
+    case missingLabel(String)
+    /// The task requests more than the node's whole capacity.
+    case tooSmall
+    /// The volume is outside the allowed directories.
+    case volumeForbidden(String)
+    /// The root file system is outside the allowed directories.
+    case rootfsForbidden(String)
+    /// The task names resource limits, and the node can't enforce any.
+    case noResourceLimits
+    /// The task adds a capability that is not allowed.
+    case capabilityForbidden(String)
+    /// The task wants the host's network, which is not allowed.
+    case hostNetworkForbidden
+    /// The task names a disk limit, and the node can't enforce it.
+    case noDiskQuotas
+    /// The task wants a private user namespace, and the node has no UIDs to map into it.
+    case noUserNamespaces
+    /// The task names a user other than root, and the node has no subordinate UIDs.
+    case noSubordinateUsers
+    /// The task has a required field, with this tag, that the node's version does not know.
+    case unknownField(String)
+}
+
+extension Ineligibility: CustomStringConvertible {
+    /// The reason as a predicate, to follow "the node" or a node's name.
+    var description: String {
+        switch self {
+        case .noRuntime: "does not accept tasks (no container runtime)"
+        case .notAccepting: "does not accept tasks"
+        case .missingLabel(let label): "does not have the label \(label)"
+        case .tooSmall: "is too small: the task requests more than the node's total capacity"
+        case .volumeForbidden(let path): "does not allow the volume \(path) (--allow-volume)"
+        case .rootfsForbidden(let path):
+            "does not allow the root file system \(path) (--allow-volume)"
+        case .noResourceLimits: "can't limit memory, CPU or processes: it is rootless"
+        case .capabilityForbidden(let name): "does not allow the capability \(name) (--allow-cap)"
+        case .hostNetworkForbidden: "does not allow host networking (--allow-host-network)"
+        case .noDiskQuotas: "can't limit disk usage: its data directory has no project quotas"
+        case .noUserNamespaces: "can't create a private user namespace (--userns): it is rootless"
+        case .noSubordinateUsers:
+            "can only run tasks as root: it is rootless and has no subordinate UIDs (configure "
+                + "/etc/subuid)"
+        case .unknownField(let tag):
+            "runs an older version that does not support an option of the task (field \(tag))"
+        }
+    }
+}

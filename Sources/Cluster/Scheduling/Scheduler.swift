@@ -1,0 +1,355 @@
+import Gossip
+import Lock
+import Model
+
+/// Decides which tasks this node claims from the lock, and when.
+///
+/// It offers its `Stealer` every task that nobody seems to work on and that this node could run or
+/// close, and delays those for which asking now would be futile. The lock has the last word.
+struct Scheduler: Sendable {
+    /// What happens to this node's containers and their resources.
+    enum Event {
+        /// An allocation takes these resources.
+        case reserved(Resources)
+        /// An allocation's resources are free again.
+        indirect case released(Allocation)
+        /// A container was created, so the runtime works.
+        case containerCreated
+        /// A container could not be created, for a reason that may affect other tasks too.
+        case creationFailed(TaskID, _ reason: String)
+        /// Other nodes get the first chance at the task until then.
+        case yielded(TaskID, until: Instant)
+        /// The task needs no claim, or is about to be offered afresh.
+        case withdrawn(TaskID)
+    }
+
+    /// One pass over the candidates, and the claims that it has gathered.
+    struct Round {
+        fileprivate var pass: Stealer.Pass
+        fileprivate var batch: [AcquireRequest] = []
+
+        /// Asks the lock for the gathered claims.
+        var request: [Action] {
+            guard !batch.isEmpty else { return [] }
+            return [.observe(.claimsRequested(count: batch.count)), .lock(.acquire(batch))]
+        }
+    }
+
+    /// How long a holder has to close or release an ended attempt, or the node that took a cancel
+    /// has to close the task, before others step in.
+    private static let closeWait: Duration = .seconds(2)
+    /// How long all but a task's first candidates wait for the lock to announce that a dead node's
+    /// session has expired, before they ask themselves.
+    private static let expiryWait: Duration = .seconds(30)
+    /// How long a node waits for a canceled task to close before it asks again.
+    private static let cancelRetryInterval: Duration = .seconds(5)
+    private static let absenceDelayMin: Duration = .seconds(10)
+    private static let absenceDelayMax: Duration = .seconds(3_600)
+
+    private let node: NodeID
+    /// Which tasks this node can run at all.
+    let eligibility: Eligibility
+    /// The queue of candidates, and this node's free resources.
+    private(set) var stealer: Stealer
+    /// Which node holds which task, according to the table.
+    private(set) var holders = HolderIndex()
+    /// A node's claims up to this token are void, because the lock expired its session.
+    private var expiredUpTo: [NodeID: FencingToken] = [:]
+    /// No task waits for a node's claims up to this token, because an operator forgot the node.
+    private var forgottenUpTo: [NodeID: FencingToken] = [:]
+
+    init(node: NodeID, configuration: NodeConfiguration) {
+        self.node = node
+        eligibility = Eligibility(configuration)
+        stealer = Stealer(policy: configuration.policy, capacity: configuration.capacity)
+    }
+
+    // MARK: This node's resources
+
+    /// Accounts for a change of this node's containers.
+    mutating func handle(_ event: Event, at now: Instant) -> [Action] {
+        switch event {
+        case .reserved(let resources): stealer.reserve(resources)
+        case .released(let allocation):
+            stealer.endOveruse(of: allocation.id)
+            stealer.release(allocation.spec.resources, reservedAfter: allocation.pressureReports)
+        case .containerCreated: stealer.made()
+        case .creationFailed(let task, let reason):
+            guard let pause = stealer.couldNotMake(at: now) else { break }
+            let consequence = "this node takes no tasks for \(Int(pause.seconds)) s"
+            return [.notice(.warning, "task \(task): \(reason); \(consequence)")]
+        case .yielded(let task, let end): stealer.postpone(task, until: end)
+        case .withdrawn(let task): withdraw(task)
+        }
+        return []
+    }
+
+    /// The machine reports its free memory and disk space.
+    mutating func pressureReported(_ pressure: MachinePressure) { stealer.felt(pressure) }
+
+    /// Counts each running task at the larger of its reservation and its measured use.
+    mutating func overuseMeasured(_ excess: [MeasuredUse]) { stealer.setOveruse(excess) }
+
+    /// Requests another round: a wait is over, or something else may allow a claim.
+    mutating func wake() { stealer.wake() }
+
+    // MARK: Candidates
+
+    /// These peers compete for tasks.
+    mutating func peersChanged(_ peers: [NodeID]) {
+        stealer.ring = CandidateRing(of: node, among: peers)
+    }
+
+    /// Records who holds a task; the record is `nil` when the table no longer has it.
+    mutating func trackHolder(of task: TaskID, _ record: TaskRecord?) {
+        let state = record?.state
+        let holder = state == .claimed || state == .running ? record?.latestAttempt?.node : nil
+        let isNew = holders.update(task, holder: holder, resources: record?.spec.resources ?? .zero)
+        // A new holder ends every delay.
+        if isNew || record == nil { withdraw(task) }
+    }
+
+    /// Makes a task a candidate or withdraws it; this node must not hold its newest attempt.
+    mutating func review(
+        _ record: TaskRecord, _ membership: Membership, at now: Instant,
+        using random: inout SeededGenerator
+    ) {
+        guard isUnattended(record, membership) else { return withdraw(record.id) }
+        let onlyCloses = record.isCancelRequested || record.state.isTerminal
+        guard onlyCloses || eligibility.check(record.spec) == nil else {
+            return withdraw(record.id)
+        }
+        // A task that only needs closing fits anywhere, and is queued afresh for that.
+        let resources = onlyCloses ? .zero : record.spec.resources
+        if stealer.resources(of: record.id) != resources { withdraw(record.id) }
+        guard !stealer.knows(record.id) else { return }
+        stealer.offer(record.id, resources: resources, at: now, generator: random.split())
+        delay(record, onlyCloses: onlyCloses, membership, at: now)
+    }
+
+    /// Takes a task out of the queue.
+    mutating func withdraw(_ task: TaskID) { stealer.remove(task) }
+
+    /// Reviews the tasks of a member whose state has changed.
+    func memberChanged(_ member: MemberInfo) -> [Action] {
+        // No task waits for an evicted node.
+        if member.state == .evicted { return requeueTasks(of: member.id) }
+        return holders.tasks(of: member.id).map { .reconsider($0) }
+    }
+
+    /// The lock expired a session of `holder`: its claims up to `token` are void.
+    mutating func sessionExpired(
+        of holder: NodeID, upTo token: FencingToken, _ membership: Membership
+    ) -> [Action] {
+        guard !isExpired(token, of: holder), membership.member(holder) != nil else { return [] }
+        expiredUpTo[holder] = token
+        return requeueTasks(of: holder)
+    }
+
+    /// An operator declared `holder` gone for good: nothing waits for its claims up to `token`.
+    mutating func forgotten(
+        _ holder: NodeID, upTo token: FencingToken, _ membership: Membership
+    ) -> [Action] {
+        guard forgottenUpTo[holder] ?? .zero < token, membership.member(holder) != nil
+        else { return [] }
+        forgottenUpTo[holder] = token
+        return requeueTasks(of: holder)
+    }
+
+    // MARK: Claiming
+
+    /// Starts a pass over the oldest candidates; `nil` when there is nothing to ask for.
+    ///
+    /// If a large task keeps being overtaken and it is this node's turn, room is kept for it.
+    mutating func beginRound(
+        mayClaim: Bool, _ supervisor: ContainerSupervisor, _ table: TableReplica,
+        _ membership: Membership, _ clock: WallClock, at now: Instant
+    ) -> Round? {
+        guard let pass = stealer.beginPass(mayAsk: mayClaim, at: now) else { return nil }
+        let overtaken = stealer.passedTasks(in: pass, at: now)
+        if !overtaken.isEmpty {
+            let turns = RoomTurns(
+                holders, stuck: supervisor.stuckResources, table, membership, clock)
+            let own = overtaken.first { passed in
+                table.record(passed.task).map { turns.isOwnTurn(for: passed, $0.spec) } ?? false
+            }
+            if let own { stealer.keepRoom(for: own) }
+        }
+        return Round(pass: pass)
+    }
+
+    /// Gathers the candidates whose wait is over.
+    ///
+    /// - Returns: The close of a canceled task, which needs no claim: give it to the lock, then call
+    ///   again. `nil` when the round is complete.
+    mutating func advance(
+        _ round: inout Round, _ table: TableReplica, _ membership: Membership, at now: Instant
+    ) -> LockEvent? {
+        while round.batch.count < Stealer.batchMax,
+            let choice = stealer.next(of: &round.pass, at: now)
+        {
+            guard let record = table.record(choice.task) else { continue }
+            if record.isCancelRequested, !record.state.isTerminal {
+                return closeCanceled(record, membership, at: now)
+            }
+            stealer.ask(for: choice)
+            round.batch.append(
+                AcquireRequest(
+                    task: record.id, birth: record.birth, restart: record.spec.restart,
+                    attemptsMax: record.spec.attemptsMax, onPartition: record.spec.onPartition))
+        }
+        return nil
+    }
+
+    /// The lock granted a claim: the task is run, closed, or released again.
+    ///
+    /// `isUsable` says that the node is active, and that the grant is for its current session.
+    mutating func granted(
+        _ id: ContainerID, _ session: SessionID, _ count: AttemptCount, _ record: TaskRecord?,
+        isUsable: Bool
+    ) -> [Action] {
+        let reserved = stealer.answered(id.task)
+        withdraw(id.task)
+        let release = Action.lock(.release(id.task, id.token, after: nil, notBefore: .zero))
+        guard let record, isUsable else { return [release] }
+        if let outcome = record.reportedOutcome {
+            // The last holder reported an end, and was lost before the lock heard of it. Running
+            // the task again, or calling it canceled, would undo what a client may have read.
+            return [.lock(.close(id.task, id.token, outcome))]
+        }
+        if record.isCancelRequested {
+            return [.lock(.close(id.task, id.token, TaskOutcome(kind: .canceled)))]
+        }
+        // Any node may claim a task only to close it, and reserves nothing for that. If a newer
+        // row made the task runnable meanwhile, neither eligibility nor room has been checked.
+        let spec = record.spec
+        guard eligibility.check(spec) == nil,
+            reserved == spec.resources || stealer.hasRoom(for: spec.resources)
+        else { return [release, .reconsider(id.task)] }
+        return [.supervisor(.run(Claim(id: id, session: session, spec: spec, count: count)))]
+    }
+
+    /// The lock denied a claim: what was reserved for it is free.
+    mutating func denied(_ task: TaskID) { stealer.answered(task) }
+
+    /// Sets when a denied claim is tried again.
+    mutating func scheduleRetry(
+        of task: TaskID, after denial: LockDenial, _ record: TaskRecord?, _ membership: Membership,
+        at now: Instant
+    ) {
+        switch denial {
+        case .heldBy(let holder, let token, let retryAfter):
+            // The table shows the task as queued. Either it was just claimed, and a row will say
+            // so, or its release is on the way to the lock. That changes no row, so nothing would
+            // offer the task again. A task that waits for its node may do so for days, though, as
+            // for the original of a copied node.
+            if let record, record.state == .queued, record.spec.onPartition != .wait {
+                let delay = min(retryAfter, closeDelay(of: task))
+                return stealer.denied(task, retryAfter: delay, at: now)
+            }
+            let delay = record.map { absenceDelay(of: $0, heldBy: holder, token, membership) }
+            stealer.denied(task, retryAfter: max(retryAfter, delay ?? .zero), at: now)
+            stealer.markHeld(task)
+        case .notBefore(let retryAfter): stealer.denied(task, retryAfter: retryAfter, at: now)
+        case .noSession: stealer.denied(task, retryAfter: .zero, at: now)
+        case .closed, .collected: break
+        }
+    }
+
+    /// The session is over, so the lock will not answer the outstanding claims.
+    mutating func abandonClaims() {
+        for task in stealer.askedTasks { stealer.answered(task) }
+    }
+
+    // MARK: Queries
+
+    /// Whether the lock has freed a task that the table still shows as held.
+    func isClaimVoid(_ record: TaskRecord) -> Bool {
+        guard let attempt = record.latestAttempt, record.spec.onPartition == .rerun else {
+            return false
+        }
+        return isExpired(attempt.token, of: attempt.node)
+    }
+
+    /// How long not to ask for a task that waits for its absent holder; zero for any other task.
+    func absenceDelay(
+        of record: TaskRecord, heldBy holder: NodeID, _ token: FencingToken,
+        _ membership: Membership
+    ) -> Duration {
+        guard record.spec.onPartition == .wait else { return .zero }
+        let state = membership.member(holder)?.state
+        guard state != .evicted, token > forgottenUpTo[holder] ?? .zero,
+            isExpired(token, of: holder) || state?.isInReach != true
+        else { return .zero }
+        return Scheduler.absenceDelay(atPlace: stealer.ring.place(for: record.id))
+    }
+
+    /// That delay for the node at this place among the task's candidates.
+    ///
+    /// The task may wait for any length of time. The delay grows with the place, so that many nodes
+    /// ask little more often than few, and one with room still comes soon.
+    static func absenceDelay(atPlace place: Int) -> Duration {
+        min(absenceDelayMin * (1 + place), absenceDelayMax)
+    }
+
+    // MARK: Rules
+
+    /// Whether no other node works on the task, as far as this one can tell.
+    private func isUnattended(_ record: TaskRecord, _ membership: Membership) -> Bool {
+        guard record.outcome == nil else { return false }
+        guard let attempt = record.latestAttempt, record.state != .queued else { return true }
+        // The holder reported an end but has not closed the task; somebody must.
+        if record.state.isTerminal { return true }
+        if attempt.node == node { return false }
+        if let token = expiredUpTo[attempt.node], attempt.token <= token { return true }
+        return !membership.isReachable(attempt.node)
+    }
+
+    /// Postpones a new candidate for as long as a claim would be futile, or another node's job.
+    private mutating func delay(
+        _ record: TaskRecord, onlyCloses: Bool, _ membership: Membership, at now: Instant
+    ) {
+        let task = record.id
+        // An own attempt that ended before a restart is closed at once: the lock gives the task to
+        // others as soon as the earlier lease is over.
+        let isOwnEnd = record.state.isTerminal && record.latestAttempt?.node == node
+        if onlyCloses, !isOwnEnd { stealer.postpone(task, until: now + closeDelay(of: task)) }
+        if record.state != .queued, let attempt = record.latestAttempt {
+            if !record.state.isTerminal, stealer.lag(for: task) >= 1,
+                membership.member(attempt.node)?.state == .dead,
+                !isExpired(attempt.token, of: attempt.node)
+            {
+                stealer.postpone(task, until: now + Scheduler.expiryWait)
+            }
+            let delay = absenceDelay(of: record, heldBy: attempt.node, attempt.token, membership)
+            stealer.postpone(task, until: now + delay)
+            if delay > .zero { stealer.markHeld(task) }
+        }
+        stealer.postpone(task, until: now + RestartBackoff.delay(before: record))
+    }
+
+    /// A canceled task that nobody holds is closed by whichever node comes first.
+    private mutating func closeCanceled(
+        _ record: TaskRecord, _ membership: Membership, at now: Instant
+    ) -> LockEvent {
+        stealer.postpone(record.id, until: now + Scheduler.cancelRetryInterval)
+        if let attempt = record.latestAttempt {
+            let delay = absenceDelay(of: record, heldBy: attempt.node, attempt.token, membership)
+            stealer.postpone(record.id, until: now + delay)
+        }
+        return .close(record.id, nil, TaskOutcome(kind: .canceled), birth: record.birth)
+    }
+
+    private func closeDelay(of task: TaskID) -> Duration {
+        Scheduler.closeWait * (1 + Int(stealer.lag(for: task)))
+    }
+
+    private func isExpired(_ token: FencingToken, of holder: NodeID) -> Bool {
+        token <= expiredUpTo[holder] ?? .zero
+    }
+
+    /// Offers a node's tasks afresh, without the delays that they had.
+    private func requeueTasks(of holder: NodeID) -> [Action] {
+        holders.tasks(of: holder).flatMap { [.scheduler(.withdrawn($0)), .reconsider($0)] }
+    }
+}
