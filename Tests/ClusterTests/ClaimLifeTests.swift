@@ -332,7 +332,7 @@ import Testing
         rig.run(for: .seconds(120))
         let status = try #require(rig.node.task(ClaimLifeTests.task))
         #expect(status.state == .queued)
-        #expect(status.reason.contains("not made within"), "\(status.reason)")
+        #expect(status.reason.contains("not created within"), "\(status.reason)")
         #expect(rig.creates(of: ClaimLifeTests.task) == [id])
         // It is made in the end.
         rig.step(.container(id, .created))

@@ -108,7 +108,7 @@ import Testing
         func why() -> String { rig.node.why(task, at: rig.now).first?.reason ?? "" }
         #expect(why().contains("fetching or unpacking the image app:latest"))
         rig.step(.image(.stock(digest, .lacks([ImagePart(digest: digest, sizeBytesMax: 1)]))))
-        let missing = "the image app:latest (\(digest.short)) is missing: no node in reach has it"
+        let missing = "the image app:latest (\(digest.short)) is missing: no reachable node has it"
         #expect(rig.node.task(task)?.state == .queued)
         #expect(why().hasPrefix(missing))
         // A node that has not tried itself reads it in the attempt.

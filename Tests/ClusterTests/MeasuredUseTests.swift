@@ -86,7 +86,7 @@ import Testing
         let made = rig.submit(Self.uncapped, id: Self.task(1))
         try #require(made != nil)
         rig.run(for: ContainerSupervisor.creationTimeMax + .seconds(1))
-        #expect(rig.warnings.contains { $0.contains("not made within") })
+        #expect(rig.warnings.contains { $0.contains("not created within") })
         #expect(!rig.warnings.contains { $0.contains("takes no tasks") })
     }
 

@@ -142,7 +142,7 @@ import Testing
         rig.step(.container(id, .exited(ExitStatus(code: 3))))
         rig.run(for: .seconds(1))
         let status = try #require(rig.node.task(Self.task))
-        #expect(status.reason == "it ended with 3; not limited on this node: disk")
+        #expect(status.reason == "exited with code 3; not limited on this node: disk")
     }
 
     @Test func `what was used and what is to be noted stands in the task's status`() throws {

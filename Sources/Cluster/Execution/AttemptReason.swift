@@ -5,15 +5,15 @@ import Model
 /// They are stored, and sent to other nodes. Clients of every version match the prefixes
 /// `TaskOutcome.runTimeIsUp` and "out of memory: ".
 enum AttemptReason {
-    static let leaseExpired = "the node's lease ended"
-    static let nodeLeft = "its node left"
+    static let leaseExpired = "the node's lease expired"
+    static let nodeLeft = "its node left the cluster"
     static let nodeRestarted = "its node restarted"
-    static let endedBeforeCreation = "ended before it was made"
-    static let endedDuringCreation = "the container was still being made"
+    static let endedBeforeCreation = "stopped before its container was created"
+    static let endedDuringCreation = "stopped while its container was being created"
 
     static func creationTimedOut(after limit: Duration) -> String {
-        "the container was not made within \(Int(limit.seconds)) s: a volume or a "
-            + "disk of its node may hang"
+        "the container was not created within \(Int(limit.seconds)) s: a volume or "
+            + "disk on its node may be unresponsive"
     }
 
     static func timedOut(_ spec: TaskSpec) -> String {
@@ -22,15 +22,15 @@ enum AttemptReason {
 
     static func outOfMemory(_ spec: TaskSpec) -> String {
         guard spec.unnamedLimits.contains(.memory) else { return "out of memory" }
-        return "out of memory: tasks without --memory share the node's unreserved memory, and it "
-            + "was full; reserve memory with --memory"
+        return "out of memory: tasks without --memory share the node's unreserved memory, which "
+            + "ran out; reserve memory with --memory"
     }
 
     /// Appends a note to a reason, in such a way that the note does not read as the cause.
     static func joining(_ reason: String, note: String, exit: ExitStatus?) -> String {
         guard !note.isEmpty else { return reason }
         if let exit, exit.code != 0, reason.isEmpty {
-            return TaskOutcome.cut("it ended with \(exit.code); \(note)")
+            return TaskOutcome.cut("exited with code \(exit.code); \(note)")
         }
         return reason.isEmpty ? note : TaskOutcome.cut("\(reason); \(note)")
     }

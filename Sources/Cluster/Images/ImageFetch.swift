@@ -20,7 +20,7 @@ struct ImageFetch: Sendable {
     /// How much has come so far, in bytes.
     var fetchedBytes: UInt64 = 0
     /// What the last source said.
-    var problem = "no node in reach has it"
+    var problem = "no reachable node has it"
 
     /// How many fetches get chunks at a time.
     static let activeMax = 8
@@ -53,7 +53,7 @@ extension ImageReplica {
             return startWaiting(at: now, emit: emit)
         }
         guard fetches.count < ImageFetch.waitingMax else {
-            if isNeeded { emit(.unavailable(digest, reason: "too many images are fetched")) }
+            if isNeeded { emit(.unavailable(digest, reason: "too many images are being fetched")) }
             return
         }
         fetches[digest] = ImageFetch(isNeeded: isNeeded)
@@ -92,7 +92,7 @@ extension ImageReplica {
         if fetch.source == nil { fetch.sources = sources(of: digest) }
         fetches[digest] = fetch
         guard !parts.isEmpty, fetch.rounds <= ImageFetch.roundsMax else {
-            return giveUp(digest, "it could not be put together", at: now, emit: emit)
+            return giveUp(digest, "its parts could not be assembled", at: now, emit: emit)
         }
         if fetch.isActive {
             ask(digest, at: now, emit: emit)
@@ -164,7 +164,7 @@ extension ImageReplica {
             isEnd || !chunk.bytes.isEmpty
         else {
             return nextSource(
-                digest, problem: "a node sent what does not belong to it", at: now, emit: emit)
+                digest, problem: "a node sent data that is not part of it", at: now, emit: emit)
         }
         fetches[digest]?.read = nil
         fetches[digest]?.deadline = nil
@@ -191,7 +191,7 @@ extension ImageReplica {
             }
         case .corrupt:
             fetches[digest]?.parts[0].presentBytes = 0
-            nextSource(digest, problem: "what a node sent was damaged", at: now, emit: emit)
+            nextSource(digest, problem: "a node sent corrupt data", at: now, emit: emit)
         case .failed(let reason):
             giveUp(digest, reason, at: now, emit: emit)
         }

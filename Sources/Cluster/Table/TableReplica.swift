@@ -277,7 +277,9 @@ package struct TableReplica: Sendable {
         emit: (TableEffect) -> Void
     ) {
         precondition(tasks[id] == nil, "a submission is new to the node that takes it in")
-        guard tasks.count < heldMax else { return emit(.submitFailed(id, reason: "no room")) }
+        guard tasks.count < heldMax else {
+            return emit(.submitFailed(id, reason: "the task table is full"))
+        }
         lastBirth += 1
         let birth = BirthDot(origin: BootID(origin), sequence: lastBirth)
         var delta = TaskDelta(id: id, dots: [drawDot()])
