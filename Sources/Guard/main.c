@@ -68,7 +68,7 @@ static bool is_armed;
 static int listener, client = -1, signals, nowhere;
 
 static int fail(const char *operation, const char *subject) {
-    fprintf(stderr, "magpie-guard: %s %s: %s\n", operation, subject, strerror(errno));
+    fprintf(stderr, "magpie-guard: could not %s %s: %s\n", operation, subject, strerror(errno));
     return 125;
 }
 
@@ -338,11 +338,11 @@ static bool make_listener(const char *path) {
 
 static int prepare(const char *path) {
     umask(0177);
-    if (!make_nowhere()) return fail("make an empty file system for", path);
-    if (!make_listener(path)) return fail("listen", path);
+    if (!make_nowhere()) return fail("create an empty file system for", path);
+    if (!make_listener(path)) return fail("listen on", path);
     // From here in the background; who started it sees the parent's end as the sign.
     switch (fork()) {
-    case -1: return fail("fork", path);
+    case -1: return fail("fork to serve", path);
     case 0: break;
     default: _exit(0);
     }
@@ -357,10 +357,10 @@ static int prepare(const char *path) {
     sigemptyset(&child);
     sigaddset(&child, SIGCHLD);
     signals = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
-    if (signals < 0) return fail("watch", "children");
+    if (signals < 0) return fail("watch", "child processes");
     // Not by the process itself: a frozen process handles nothing, but SIGKILL ends it.
     struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
-    if (timer_create(CLOCK_BOOTTIME, &event, &timer) != 0) return fail("make", "timer");
+    if (timer_create(CLOCK_BOOTTIME, &event, &timer) != 0) return fail("create", "the lease timer");
     return 0;
 }
 

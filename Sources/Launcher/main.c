@@ -38,7 +38,7 @@
 int mount(const char *, const char *, const char *, unsigned long, const void *);
 
 int fail(const char *operation, const char *subject) {
-    fprintf(stderr, "magpie-launch: %s %s: %s\n", operation, subject, strerror(errno));
+    fprintf(stderr, "magpie-launch: could not %s %s: %s\n", operation, subject, strerror(errno));
     return 125;
 }
 
@@ -49,10 +49,10 @@ static int pin(const char *source, const char *target) {
     int found = (int)syscall(SYS_openat2, AT_FDCWD, source, &how, sizeof how);
     if (found < 0 || fstat(found, &status) != 0) return fail("open", source);
     int made = S_ISDIR(status.st_mode) ? mkdir(target, 0700) : mknod(target, S_IFREG | 0600, 0);
-    if (made != 0) return fail("make", target);
+    if (made != 0) return fail("create", target);
     int tree = (int)syscall(SYS_open_tree, found, "",
                             OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
-    if (tree < 0) return fail("clone", source);
+    if (tree < 0) return fail("clone the mount of", source);
     if (syscall(SYS_move_mount, tree, "", AT_FDCWD, target, MOVE_MOUNT_F_EMPTY_PATH) != 0)
         return fail("mount", target);
     close(tree);
@@ -64,9 +64,9 @@ static int pin(const char *source, const char *target) {
 static int show_as(int users, const char *directory, const char *target) {
     struct mount_attr attributes = {.attr_set = MOUNT_ATTR_IDMAP, .userns_fd = (unsigned)users};
     int tree = (int)syscall(SYS_open_tree, AT_FDCWD, directory, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-    if (tree < 0) return fail("clone", directory);
+    if (tree < 0) return fail("clone the mount of", directory);
     if (syscall(SYS_mount_setattr, tree, "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
-        return fail("change the users of", directory);
+        return fail("set the ID mapping of", directory);
     if (syscall(SYS_move_mount, tree, "", AT_FDCWD, target, MOVE_MOUNT_F_EMPTY_PATH) != 0)
         return fail("mount", target);
     close(tree);
@@ -122,17 +122,18 @@ static int overlay(struct users known, bool has_user_attributes, char **paths) {
         if (status == 0) status = show_as(users, lower, target);
         if (status != 0) return status;
         lower = target;
-        if (!act_as(known.root)) return fail("act as the root of", target);
+        if (!act_as(known.root)) return fail("switch to the namespace's root user for", target);
     }
     char options[16384];
     int length = snprintf(options, sizeof options, "lowerdir=%s,upperdir=%s,workdir=%s%s", lower, upper,
                           work, has_user_attributes ? ",userxattr" : "");
     if (length < 0 || (size_t)length >= sizeof options) {
         errno = ENAMETOOLONG;
-        return fail("overlay", target);
+        return fail("mount an overlay at", target);
     }
-    if (mount("overlay", target, "overlay", 0, options) != 0) return fail("overlay", target);
-    if (users >= 0 && !act_as(0)) return fail("act as root", target);
+    if (mount("overlay", target, "overlay", 0, options) != 0)
+        return fail("mount an overlay at", target);
+    if (users >= 0 && !act_as(0)) return fail("switch back to root after mounting", target);
     return 0;
 }
 
@@ -166,7 +167,7 @@ static int prepare(int argc, char **argv, int *index) {
         int left = argc - *index - 1;
         if (strcmp(words[0], "--hide") == 0 && left >= 1) {
             if (mount("tmpfs", words[1], "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "size=64k") != 0)
-                return fail("cover", words[1]);
+                return fail("mount a tmpfs over", words[1]);
             *index += 2;
         } else if (strcmp(words[0], "--pin") == 0 && left >= 2) {
             status = pin(words[1], words[2]);
@@ -208,14 +209,14 @@ int main(int argc, char **argv) {
     int status = enter_users(argc, argv, &index, &has_users);
     if (status != 0) return status;
     if (!has_users) be_ordinary();
-    if (unshare(CLONE_NEWNS) != 0) return fail("unshare", "mount namespace");
+    if (unshare(CLONE_NEWNS) != 0) return fail("create", "a mount namespace");
     // What is unmounted on the host is to be in use no longer, but nothing that is mounted here appears there.
     if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
-        return fail("make a slave", "/");
+        return fail("set slave mount propagation on", "/");
     status = prepare(argc, argv, &index);
     if (status != 0) return status;
     if (index + 1 >= argc) {
-        fprintf(stderr, "magpie-launch: no program\n");
+        fprintf(stderr, "magpie-launch: no program given after --\n");
         return 125;
     }
     execv(argv[index + 1], argv + index + 1);

@@ -68,16 +68,16 @@ int own_users(struct mappers mappers, const char *users, const char *groups) {
     int go[2];
     pid_t mapper = 0;
     if (mappers.users != NULL) {
-        if (pipe2(go, O_CLOEXEC) != 0) return fail("make", "pipe");
+        if (pipe2(go, O_CLOEXEC) != 0) return fail("create", "a pipe");
         mapper = fork();
-        if (mapper < 0) return fail("fork", mappers.users);
+        if (mapper < 0) return fail("fork to run", mappers.users);
         if (mapper == 0) {
             close(go[1]);
             map_from_outside(go[0], mappers, users, groups);
         }
         close(go[0]);
     }
-    if (unshare(CLONE_NEWUSER) != 0) return fail("unshare", "user namespace");
+    if (unshare(CLONE_NEWUSER) != 0) return fail("create", "a user namespace");
     if (mapper == 0) return map_own(users, groups);
     int status;
     bool is_told = write(go[1], "", 1) == 1;
@@ -97,7 +97,7 @@ int join_users(const char *process, const char *inode, bool *is_joined) {
     // It has ended since the caller looked: then nobody is there to be joined.
     if (users < 0) return 0;
     if (fstat(users, &status) == 0 && status.st_ino == strtoull(inode, NULL, 10)) {
-        if (setns(users, CLONE_NEWUSER) != 0) return fail("enter", path);
+        if (setns(users, CLONE_NEWUSER) != 0) return fail("enter the user namespace", path);
         *is_joined = true;
     }
     close(users);

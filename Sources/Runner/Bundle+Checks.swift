@@ -20,15 +20,17 @@ extension BundleWriter {
             throw RunnerError("the task has no command")
         }
         if let field = spec.fieldsNotUnderstood.first {
-            throw RunnerError("the task asks for what this version does not know (field \(field))")
+            throw RunnerError(
+                "the task uses an option that this node's version does not support (field "
+                    + "\(field)); upgrade the node")
         }
         try checkOptions(spec.options)
         try BundleWriter.checkUser(user, configuration.ordinaryUser)
         let ids = [user.user, user.group] + user.otherGroups
         if spec.options.hasUserNamespace, let highest = ids.max(), highest >= Self.usersCount {
             throw RunnerError(
-                "the user or group \(highest) does not exist among users of the task's own "
-                    + "(--userns), which are \(Self.usersCount)")
+                "UID or GID \(highest) is outside the task's user namespace (--userns); use an ID "
+                    + "below \(Self.usersCount)")
         }
         try BundleWriter.find(
             program, in: plan.tree, by: user, at: spec.workingDirectory ?? "/",
@@ -54,7 +56,8 @@ extension BundleWriter {
             throw ContainerFailure(
                 code: 126,
                 message:
-                    "\(found): can't be executed (no permission, a directory, or a noexec mount)")
+                    "\(found): cannot be executed (no execute permission, a directory, or a "
+                    + "noexec mount)")
         }
         if let problem = ProgramFile(tree: tree).problem(of: executable) {
             throw ContainerFailure(code: 126, message: problem)
@@ -67,9 +70,9 @@ extension BundleWriter {
     ) throws(RunnerError) {
         guard let node, !node.has(user) else { return }
         throw RunnerError(
-            "the user \(user.user):\(user.group) or one of his groups is nobody on this node, which an "
-                + "ordinary user runs with \(node.users.count) users and \(node.groups.count) groups "
-                + "for tasks; `daemon doctor` says how he gets more")
+            "user \(user.user):\(user.group) or one of its groups is not mapped on this rootless "
+                + "node, which has \(node.users.count) UIDs and \(node.groups.count) GIDs for "
+                + "tasks; run `daemon doctor` to see how to add subordinate IDs")
     }
 
     /// What the operator allows holds here too: a spec may come from a peer that thinks otherwise.
@@ -78,25 +81,27 @@ extension BundleWriter {
             options, allowed: configuration.capabilitiesAllowed)
         guard forbidden.isEmpty else {
             throw RunnerError(
-                "the capability \(forbidden[0]) is not allowed on this node; its operator can allow "
-                    + "it with --allow-cap")
+                "capability \(forbidden[0]) is not allowed on this node; start the daemon with "
+                    + "--allow-cap to allow it")
         }
         guard options.network == .none || configuration.allowsHostNetwork else {
             throw RunnerError(
-                "the node's network is not given to tasks here; its operator can allow it with "
-                    + "--allow-host-network")
+                "host networking is not allowed on this node; start the daemon with "
+                    + "--allow-host-network to allow it")
         }
         guard !options.hasUserNamespace || configuration.ordinaryUser == nil else {
             throw RunnerError(
-                "this node is an ordinary user's, and has no users to give that are a task's own "
-                    + "(--userns); root in a task is that user here, and nobody more")
+                "--userns is not available on a rootless node, where root in a task already maps "
+                    + "to the daemon's user; remove the option, or use a node that runs as root")
         }
         guard !options.hasUserNamespace || options.network == .none else {
             throw RunnerError(
-                "users of its own (--userns) and the node's network do not go together")
+                "--userns cannot be combined with host networking; remove one of them")
         }
         for mount in options.tmpfs where !ContainerOptions.isMountTarget(mount.target) {
-            throw RunnerError("nothing can be mounted at \(mount.target)")
+            throw RunnerError(
+                "cannot mount a tmpfs at \(mount.target); use an absolute path other than /, "
+                    + "outside /proc and /sys, with no . or .. in it")
         }
         for limit in options.ulimits {
             var own = rlimit()
@@ -105,7 +110,8 @@ extension BundleWriter {
                 limit.hard <= UInt64(own.rlim_max)
             else {
                 throw RunnerError(
-                    "the limit \(limit.kind.name) is higher than this node's own, \(own.rlim_max)")
+                    "ulimit \(limit.kind.name) is too high; keep soft <= hard <= \(own.rlim_max), "
+                        + "this node's hard limit")
             }
         }
     }
@@ -125,8 +131,8 @@ extension BundleWriter {
         }
         guard let real = allowed(volume.source) else {
             throw RunnerError(
-                "volume \(volume.source): not allowed on this node; its operator can allow it with "
-                    + "--allow-volume")
+                "volume \(volume.source): not allowed on this node; start the daemon with "
+                    + "--allow-volume to allow it")
         }
         return real
     }
@@ -140,8 +146,9 @@ extension BundleWriter {
         guard let real = allowed(path) else {
             throw ContainerFailure(
                 code: 125,
-                message: "the root file system \(path) is not allowed on this node; its operator "
-                    + "can allow it with --allow-volume")
+                message:
+                    "the root file system \(path) is not allowed on this node; start the daemon "
+                    + "with --allow-volume to allow it")
         }
         var settled = wanted
         settled.rootfs = .directory(real)

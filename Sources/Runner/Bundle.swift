@@ -51,7 +51,8 @@ struct BundleWriter {
             throw RunnerError("the root file system \(wanted) is not a directory on this node")
         }
         guard !wanted.contains(","), !wanted.contains(":") else {
-            throw RunnerError("the root file system \(wanted) must not have , or : in its path")
+            throw RunnerError(
+                "the path of the root file system \(wanted) must not contain ',' or ':'")
         }
         // What a task asked for was resolved when it was checked: a link on it now is a new one.
         return spec.rootfs == .host ? Files.realPath(wanted) : wanted

@@ -147,9 +147,9 @@ final class CallPump: @unchecked Sendable {
         rouse()
     }
 
-    private static let gone = CallAnswer.refused(.gone, "the call has ended")
+    private static let gone = CallAnswer.refused(.gone, "the session has ended")
     private static let abandoned = CallAnswer.refused(
-        .gone, "the task's input has ended: nobody was there to send any for too long")
+        .gone, "the task's input was closed because no client was attached for too long")
 
     private func read(
         from place: UInt64, _ wait: Duration, _ answer: @escaping Answer
@@ -168,7 +168,7 @@ final class CallPump: @unchecked Sendable {
         guard let waiting = reader else { return [] }
         guard let (runs, next) = output.read(from: waiting.place) else {
             reader = nil
-            let reason = "there is no output at \(waiting.place)"
+            let reason = "no output is available at offset \(waiting.place)"
             return [{ waiting.answer(.refused(.invalid, reason)) }]
         }
         let end = next == output.end ? end : nil
@@ -183,7 +183,8 @@ final class CallPump: @unchecked Sendable {
         guard bytes.count <= CallCommand.chunkSizeBytesMax,
             input.take(bytes, at: place, isEnd: isEnd)
         else {
-            let reason = "input at \(place) does not follow that up to \(input.taken)"
+            let reason =
+                "input at offset \(place) is out of sequence; the next offset is \(input.taken)"
             return [{ answer(.refused(.invalid, reason)) }]
         }
         var steps: [() -> Void] = []

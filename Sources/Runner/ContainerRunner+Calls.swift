@@ -25,7 +25,9 @@ extension ContainerRunner {
         }
         let call = lock.withLock { calls[key] }
         guard let call, call.container == id else {
-            return answer(.refused(.gone, "the call has ended, or its node was started anew"))
+            return answer(
+                .refused(
+                    .gone, "the session has ended, or the daemon on the task's node was restarted"))
         }
         if case .close = command {
             if call.isInput { lock.withLock { calls[key] = nil } }
@@ -38,7 +40,7 @@ extension ContainerRunner {
             return call.pump.opened
         }
         guard let entry = entry(id), entry.isStarted, !entry.hasEnded else {
-            return .refused(.gone, "the task does not run here any more")
+            return .refused(.gone, "the task is no longer running on this node")
         }
         switch target {
         case .program(let program): return open(id, key, program)
@@ -63,7 +65,8 @@ extension ContainerRunner {
         guard let pump else {
             return .refused(
                 .overloaded,
-                "the task's node runs \(ContainerRunner.callsMax) programs of clients already")
+                "the task's node has reached its limit of \(ContainerRunner.callsMax) exec "
+                    + "sessions; try again when one has ended")
         }
         pump.start { [weak self] in self?.lock.withLock { self?.calls[key] = nil } }
         return .opened(inputAt: 0)
@@ -82,8 +85,8 @@ extension ContainerRunner {
             return .refused(
                 .gone,
                 kind == nil
-                    ? "the task takes no input; run it with --stdin or --tty"
-                    : "the task's input has ended: its node's daemon was started anew meanwhile")
+                    ? "the task does not accept input; run it with --stdin or --tty"
+                    : "the task's input was closed when the daemon on its node restarted")
         }
         return pump.opened
     }

@@ -25,7 +25,7 @@ extension ContainerRunner {
         } catch ImageTrouble.failed(let failure) {
             return fail(id, failure)
         } catch {
-            return end(id, .vanished("the container was not made: \(error)"))
+            return end(id, .vanished("could not create the container: \(error)"))
         }
         guard reserveMemory(of: plan.spec, for: id) else {
             return end(id, .declined(ContainerRunner.memoryInUse))
@@ -40,7 +40,7 @@ extension ContainerRunner {
             return failUnlessHindered(id, failure)
         } catch {
             // Without a guard, or a disk that takes something in, nothing may run here; elsewhere it may.
-            return end(id, .vanished("the container was not made: \(error)"))
+            return end(id, .vanished("could not create the container: \(error)"))
         }
         do {
             try bundles.write(plan, in: sandbox, to: paths)
@@ -53,7 +53,7 @@ extension ContainerRunner {
         } catch let failure as ContainerFailure {
             return failUnlessHindered(id, failure)
         } catch {
-            return end(id, .vanished("the container was not made: \(error)"))
+            return end(id, .vanished("could not create the container: \(error)"))
         }
         if !notes.isEmpty { tell.yield((id, .noted(notes.joined(separator: "; ")))) }
         update(id) {
@@ -63,7 +63,8 @@ extension ContainerRunner {
         tell.yield((id, .created))
     }
 
-    private static let memoryInUse = "running tasks use the memory that this task needs"
+    private static let memoryInUse =
+        "not enough free memory on the node: running tasks use the memory that this task needs"
 
     /// Looks up what a spec names on this node.
     ///

@@ -29,7 +29,7 @@ extension ContainerRunner {
         guard case .image(let name, let digest) = spec.rootfs else { return spec }
         guard let digest else {
             throw .failed(
-                ContainerFailure(code: 125, message: "the image \(name) was never looked up"))
+                ContainerFailure(code: 125, message: "image \(name) was not resolved to a digest"))
         }
         let root: String
         let image: ImageConfiguration
@@ -46,7 +46,7 @@ extension ContainerRunner {
                 try await images.configuration(digest)
             }
         } catch {
-            let message = "the image \(name): \(error)"
+            let message = "image \(name): \(error)"
             guard images.isAtFault(for: error, unpacking: digest) else {
                 throw .failed(ContainerFailure(code: 125, message: message))
             }
@@ -58,12 +58,15 @@ extension ContainerRunner {
                     ContainerFailure(
                         code: 125,
                         message:
-                            "the image \(name) has files of its \(foreigner), who is nobody on this "
-                            + "node, which an ordinary user runs (`daemon doctor` says how he gets more "
-                            + "users); run it elsewhere, or with --best-effort: root has them then")
+                            "image \(name) has files owned by \(foreigner), which is not mapped "
+                            + "on this rootless node; add subordinate IDs (see `daemon "
+                            + "doctor`), use another node, or pass --best-effort to make root "
+                            + "own those files")
                 )
             }
-            notes.append("files of the image's \(foreigner) and others are root's on this node")
+            notes.append(
+                "image files owned by \(foreigner) or other unmapped IDs are owned by root on "
+                    + "this node")
         }
         do {
             let process = try ProcessDefaults(image, ProcessWishes(spec))
@@ -72,7 +75,7 @@ extension ContainerRunner {
             }
             return process.applied(to: spec, root: Files.realPath(root))
         } catch {
-            throw .failed(ContainerFailure(code: 125, message: "the image \(name): \(error)"))
+            throw .failed(ContainerFailure(code: 125, message: "image \(name): \(error)"))
         }
     }
 
@@ -109,7 +112,7 @@ extension ContainerRunner {
 
         func take() -> Result<Value, ImageError> {
             isGiven.wait()
-            return result ?? .failure(ImageError(.failed, "the image store gave no answer"))
+            return result ?? .failure(ImageError(.failed, "the image store did not respond"))
         }
     }
 }

@@ -49,8 +49,9 @@ extension ContainerRunner {
         guard configuration.ordinaryUser != nil else {
             guard Files.names(in: "\(runDirectory)/bundles").isEmpty else {
                 throw RunnerError(
-                    "--data-dir \(configuration.dataDirectory): has containers of an ordinary user; run "
-                        + "the daemon as that user, or let him end them by `daemon purge`")
+                    "--data-dir \(configuration.dataDirectory): has containers of a rootless "
+                        + "daemon; run the daemon as that daemon's user, or remove them with "
+                        + "`daemon purge` as that user")
             }
             return
         }

@@ -31,8 +31,8 @@ extension ContainerRunner {
             guard let pid = report?["data"] as? Int, pid > 0 else {
                 let message =
                     runtimeError(paths) ?? report?["message"] as? String ?? launchError(paths)
-                    ?? "it ended with \(code)"
-                throw ContainerRunner.runtimeFailure(message, "make")
+                    ?? "conmon exited with code \(code)"
+                throw ContainerRunner.runtimeFailure(message, "create")
             }
             update(paths.id) { $0.program = pid_t(exactly: pid) }
             try put(under: sandbox, paths)
@@ -66,13 +66,13 @@ extension ContainerRunner {
     private func put(under sandbox: Sandbox, _ paths: ContainerPaths) throws(RunnerError) {
         guard let process = program(of: paths), sandbox.contains(process),
             let monitor = monitor(of: paths)
-        else { throw RunnerError("the container ended while it was being made") }
+        else { throw RunnerError("the container exited while it was being created") }
         try guardian.watch(sandbox, monitor: monitor)
     }
 
     private func checkReadOnlyMounts(of process: Int, _ plan: ContainerPlan) throws(RunnerError) {
         guard let mountinfo = Files.read("/proc/\(process)/mountinfo") else {
-            throw RunnerError("the container ended while it was being made")
+            throw RunnerError("the container exited while it was being created")
         }
         let path = ReadOnlyCheck(mountinfo: mountinfo).violation(
             of: plan.tree.mounts, isRootReadOnly: plan.spec.options.isRootReadOnly)
@@ -164,6 +164,7 @@ extension ContainerRunner {
             return ContainerFailure(code: 126, message: text)
         }
         return ContainerFailure(
-            code: 125, message: "the runtime could not \(operation) the container: \(text)")
+            code: 125,
+            message: "the container runtime could not \(operation) the container: \(text)")
     }
 }

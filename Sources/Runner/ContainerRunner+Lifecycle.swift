@@ -142,10 +142,14 @@ extension ContainerRunner {
         }
     }
 
-    static let guardDied = "the container ended with its guard; its exit status is lost"
-    static let monitorDied = "the container's monitor died; its exit status is lost"
+    static let guardDied =
+        "the container was killed when magpie-guard stopped (lease expired or guard killed); its "
+        + "exit status is lost"
+    static let monitorDied = "the container's monitor (conmon) died; its exit status is lost"
     static let endUnwritten = ContainerFailure(
-        code: 125, message: "the disk was full when the program ended; its exit status is lost")
+        code: 125,
+        message: "the disk was full when the program exited, so its exit status is lost; free disk "
+            + "space on the node")
 
     /// A container that can't be made or started because its guard died has not failed by its own
     /// doing: it may be made elsewhere.
@@ -168,7 +172,7 @@ extension ContainerRunner {
             return failUnlessUnguarded(id, failure)
         }
         endAll(ContainerPaths(id, configuration))
-        end(id, .vanished("the container was not made: \(failure.message)"))
+        end(id, .vanished("could not create the container: \(failure.message)"))
     }
 
     func fail(_ id: ContainerID, _ failure: ContainerFailure) {

@@ -15,10 +15,11 @@ extension ContainerRunner {
             destroy(paths)
             throw ContainerFailure(
                 code: 125,
-                message: "this node can't enforce the task's limits: \(list); run it elsewhere, or "
-                    + "with --best-effort")
+                message:
+                    "this node cannot enforce the task's limits: \(list); use another node, or "
+                    + "pass --best-effort")
         }
-        notes.append("not limited on this node: \(list)")
+        notes.append("limits not enforced on this node: \(list)")
     }
 
     /// The limits that the kernel does not enforce as they were asked for.
@@ -44,7 +45,7 @@ extension ContainerRunner {
         let cores = BundleWriter.quota(of: spec.resources, period: 100_000) / 100
         let needsQuota = !spec.unnamedLimits.contains(.cpu) || !cgroups.isUsable
         if needsQuota, !ContainerRunner.holds(cgroups.cpuLimit(of: group), UInt64(cores)) {
-            missing.append("processors")
+            missing.append("CPU")
         }
         if spec.options.diskBytes != nil, !quota.isEnforced { missing.append("disk") }
         return missing

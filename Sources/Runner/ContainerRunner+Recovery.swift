@@ -49,7 +49,7 @@ extension ContainerRunner {
             destroy(paths)
             update(id) { $0.hasEnded = true }
             return AdoptedContainer(
-                id: id, state: .vanished("its daemon ended while the program was being started"))
+                id: id, state: .vanished("the daemon stopped while the program was starting"))
         }
         let life = isLeaseBound(paths) ? guardian.current ?? 0 : nil
         let process = Files.text(paths.pidFile).flatMap { pid_t($0) }
@@ -115,7 +115,7 @@ extension ContainerRunner {
                 .exited(status)
             } else {
                 // The guard kills what a daemon that dies has not finished making: no failure of the program's.
-                .vanished("its daemon ended before the program was started")
+                .vanished("the daemon stopped before the program was started")
             }
         return AdoptedContainer(
             id: paths.id, state: state, usage: usage(of: paths),

@@ -9,7 +9,7 @@ extension ContainerRunner {
     /// Whatever the container asked for, that is its node's fault: a disk that does not answer, say.
     struct Overdue: Error, CustomStringConvertible {
         let limit: Duration
-        var description: String { "the runtime did not make it within \(limit)" }
+        var description: String { "the container runtime timed out after \(limit)" }
     }
 
     /// Whether this node makes a container that asks for nothing; it is removed at once, and its program

@@ -117,7 +117,8 @@ package final class ContainerRunner: @unchecked Sendable {
         do {
             return try ImageStore(directory: "\(dataDirectory)/images")
         } catch {
-            throw RunnerError("--data-dir \(dataDirectory): the images can't be used: \(error)")
+            throw RunnerError(
+                "--data-dir \(dataDirectory): could not open the image store: \(error)")
         }
     }
 

@@ -30,11 +30,11 @@ struct DiskQuota: Sendable {
     func limit(_ layer: String, to bytes: UInt64, id: ContainerID) throws(RunnerError) -> UInt32 {
         guard isEnforced else {
             throw RunnerError(
-                "this node can't limit what tasks write to disk: "
+                "this node cannot enforce disk limits: "
                     + (isRoot
-                        ? "the file system of \(directory) has no project quotas (ext4 or xfs, mounted "
-                            + "with prjquota)"
-                        : "an ordinary user runs it, and only root sets quotas"))
+                        ? "the file system of \(directory) has no project quotas; use ext4 or "
+                            + "xfs mounted with prjquota"
+                        : "the node is rootless, and only root can set quotas"))
         }
         let seed =
             UInt32(truncatingIfNeeded: id.task.value.low)
@@ -45,10 +45,10 @@ struct DiskQuota: Sendable {
             guard magpie_project_limit(directory, number) == 0 else { continue }
             guard magpie_limit_project(layer, number, bytes) == 0,
                 magpie_project_limit(layer, number) == Int64(clamping: bytes / 512 * 512)
-            else { throw Files.failure("limit what is written to", layer) }
+            else { throw Files.failure("set a disk quota on", layer) }
             return number
         }
-        throw RunnerError("no project number is free for a limit on \(layer)")
+        throw RunnerError("could not set a disk quota on \(layer): no project ID is free")
     }
 
     /// The limit of a project in bytes; 0 when it has none and nothing counts for it.

@@ -32,7 +32,10 @@ extension Doctor {
         }
         let temporary = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         guard let folder = makeFolder(in: existing(directory)) ?? makeFolder(in: temporary) else {
-            return finding(.error, "cannot make a folder in \(directory) or \(temporary)")
+            return finding(
+                .error,
+                "could not create a test directory in \(directory) or \(temporary); check their "
+                    + "permissions and free space")
         }
         defer { Files.remove(folder) }
         do {
@@ -81,12 +84,13 @@ extension Doctor {
                 let log = await runner.readLog(id, from: .at(.beginning), waitAtMost: .seconds(5))
                 let output = String(decoding: (log?.entries ?? []).flatMap(\.bytes), as: UTF8.self)
                 guard status.code == 0 else {
-                    throw RunnerError("the container exited with \(status.code): \(output)")
+                    throw RunnerError(
+                        "the test container exited with code \(status.code): \(output)")
                 }
                 return output
             }
         }
-        throw RunnerError("the container was not run")
+        throw RunnerError("the test container did not run")
     }
 
     private static func makeFolder(in parent: String) -> String? {

@@ -58,20 +58,25 @@ extension Doctor {
             user.obstacle.map { Finding(subject: "rights", level: .error, message: $0) }
                 ?? Finding(
                     subject: "rights", level: .ok,
-                    message: "an ordinary user, root of a user namespace"),
+                    message: "rootless, in a user namespace"),
             user.remedy.map {
                 Finding(
                     subject: "users", level: .warning,
                     message:
-                        "tasks have no user but root: another --user is refused, and so are images "
-                        + "with files of others unless --best-effort; \($0)")
-            } ?? Finding(subject: "users", level: .ok, message: "\(user.userCount) for tasks"),
+                        "no subordinate UIDs, so tasks can only run as root: any other --user is "
+                        + "refused, and images with files of other owners need --best-effort; "
+                        + "\($0)")
+            }
+                ?? Finding(
+                    subject: "users", level: .ok,
+                    message: "\(user.userCount) UIDs available to tasks"),
         ]
         if let name = user.mustLinger {
             findings.append(
                 Finding(
                     subject: "logging out", level: .warning,
-                    message: "systemd may end the daemon and its tasks when the user logs out; "
+                    message:
+                        "systemd may stop the daemon and its tasks when the user logs out; run: "
                         + "loginctl enable-linger \(name)"))
         }
         return findings
@@ -82,14 +87,14 @@ extension Doctor {
         Finding(
             subject: "limits", level: .warning,
             message:
-                "memory, processors and processes of tasks are not limited: an ordinary user has no "
-                + "control groups; a task that asks for other limits than the usual ones is left to "
-                + "other nodes unless --best-effort; run the daemon as root for limits"),
+                "memory, CPU and process limits are not enforced: a rootless node has no cgroups; "
+                + "tasks with non-default limits run on other nodes unless they use "
+                + "--best-effort; run the daemon as root to enforce limits"),
         Finding(
             subject: "disk limits", level: .warning,
-            message: "not enforced: only root sets quotas (--disk)"),
+            message: "not enforced: only root can set quotas (--disk)"),
         Finding(
             subject: "--userns", level: .warning,
-            message: "refused: root in a task is this user, and nobody else"),
+            message: "not available on a rootless node: root in a task already maps to this user"),
     ]
 }

@@ -80,10 +80,13 @@ package enum Doctor {
     package static func examine(_ machine: Machine) -> [Finding] {
         rights(machine) + [runtime(machine)]
             + [
-                program("conmon", "watches containers", "apt-get install conmon", machine),
-                program("magpie-launch", "starts the monitor", "build it with the daemon", machine),
                 program(
-                    "magpie-guard", "ends what has no lease", "build it with the daemon", machine),
+                    "conmon", "monitors containers", "install it with: apt-get install conmon",
+                    machine),
+                program("magpie-launch", "starts conmon", "install it next to the daemon", machine),
+                program(
+                    "magpie-guard", "kills containers when the lease expires",
+                    "install it next to the daemon", machine),
             ] + [profile(machine)]
             + (machine.ordinaryUser == nil ? limits(machine) : limitsOfOrdinaryUsers)
     }
@@ -104,7 +107,7 @@ package enum Doctor {
         }
         return Finding(
             subject: "runtime", level: .error,
-            message: "neither crun nor runc is there; apt-get install crun")
+            message: "neither crun nor runc is installed; install crun with: apt-get install crun")
     }
 
     private static func program(
@@ -117,10 +120,11 @@ package enum Doctor {
 
     private static func profile(_ machine: Machine) -> Finding {
         machine.hasSeccompProfile
-            ? Finding(subject: "seccomp", level: .ok, message: "the profile is there")
+            ? Finding(subject: "seccomp", level: .ok, message: "profile found")
             : Finding(
                 subject: "seccomp", level: .error,
-                message: "the profile is missing; apt-get install golang-github-containers-common")
+                message: "the profile is missing; install it with: apt-get install "
+                    + "golang-github-containers-common")
     }
 
     private static func mode(_ machine: Machine) -> Finding {
@@ -128,7 +132,9 @@ package enum Doctor {
         guard mode != .none else {
             return Finding(
                 subject: "cgroups", level: .error,
-                message: "none are mounted; no limit can be enforced, and no task is run")
+                message:
+                    "not mounted, so limits cannot be enforced and no task can run; mount cgroups "
+                    + "at /sys/fs/cgroup")
         }
         return Finding(subject: "cgroups", level: .ok, message: mode.rawValue)
     }
@@ -141,11 +147,13 @@ package enum Doctor {
         return name == "cpu"
             ? Finding(
                 subject: "cpu limits", level: .warning,
-                message: "will not be enforced: there is no cpu controller")
+                message:
+                    "not enforced: the cpu cgroup controller is missing; enable it in the kernel")
             : Finding(
                 subject: "\(name) limits", level: .error,
                 message:
-                    "there is no \(name) controller, and tasks without such a limit are refused")
+                    "the \(name) cgroup controller is missing, so tasks are refused because their "
+                    + "limit cannot be enforced; enable it in the kernel")
     }
 
     private static func swap(_ machine: Machine) -> Finding {
@@ -153,7 +161,8 @@ package enum Doctor {
             ? Finding(subject: "swap limits", level: .ok, message: "enforced")
             : Finding(
                 subject: "swap limits", level: .warning,
-                message: "swap does not count towards a task's memory (boot with swapaccount=1)")
+                message:
+                    "swap does not count towards a task's memory limit; boot with swapaccount=1")
     }
 
     private static func disk(_ machine: Machine) -> Finding {
@@ -162,8 +171,8 @@ package enum Doctor {
             : Finding(
                 subject: "disk limits", level: .warning,
                 message:
-                    "not enforced: the file system of the data directory has no project quotas; a "
-                    + "task with --disk is left to other nodes unless --best-effort (take ext4 or "
-                    + "xfs, mounted with prjquota)")
+                    "not enforced: the file system of the data directory has no project quotas; "
+                    + "tasks with --disk run on other nodes unless they use --best-effort; "
+                    + "use ext4 or xfs mounted with prjquota")
     }
 }

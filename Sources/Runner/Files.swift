@@ -33,7 +33,7 @@ package enum Files {
         if let slash = path.lastIndex(of: "/"), slash != path.startIndex {
             try makeDirectory(String(path[..<slash]), mode: mode)
         }
-        guard mkdir(path, mode) == 0 || errno == EEXIST else { throw failure("make", path) }
+        guard mkdir(path, mode) == 0 || errno == EEXIST else { throw failure("create", path) }
     }
 
     /// Reads a whole file of at most 16 MiB; `nil` when it can't be read.
@@ -110,7 +110,7 @@ package enum Files {
     package static func remove(_ path: String) { try? Tree.remove(Array(path.utf8)) }
 
     static func failure(_ operation: String, _ path: String) -> RunnerError {
-        RunnerError("can't \(operation) \(path): \(String(cString: strerror(errno)))")
+        RunnerError("could not \(operation) \(path): \(String(cString: strerror(errno)))")
     }
 }
 
@@ -119,8 +119,8 @@ enum Programs {
     static func find(_ name: String, package: String) throws(RunnerError) -> String {
         if let path = locate(name, in: searchPath) { return path }
         throw RunnerError(
-            "\(name) is missing; install it with: apt-get install \(package) "
-                + "(or start with --no-tasks for a node that runs nothing)")
+            "\(name) is missing; install it with: apt-get install \(package) (or start with "
+                + "--no-tasks for a node that runs no tasks)")
     }
 
     /// The first of some directories' programs with a name.
@@ -138,8 +138,8 @@ enum Programs {
         let installed = ["crun", "runc"].compactMap { locate($0, in: searchPath) }
         if !installed.isEmpty { return try RuntimeVersion.firstUsable(of: installed) }
         throw RunnerError(
-            "no container runtime: crun is missing; install it with: apt-get install crun "
-                + "(or start with --no-tasks for a node that runs nothing)")
+            "no container runtime: crun is missing; install it with: apt-get install crun (or "
+                + "start with --no-tasks for a node that runs no tasks)")
     }
 
     /// A program of our own stands beside the one that runs, or on the PATH.
@@ -153,7 +153,7 @@ enum Programs {
             return "\(directory)/\(name)"
         }
         throw RunnerError(
-            "\(name) is missing; it is built with the daemon and must stand beside it")
+            "\(name) is missing; it is built with the daemon and must be installed next to it")
     }
 
     static var searchPath: [String] {

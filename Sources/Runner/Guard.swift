@@ -67,7 +67,7 @@ final class Guard: @unchecked Sendable {
         if isLeaseBound {
             let deadline = wanted.withLock { $0 }
             guard let deadline, deadline.nanoseconds > magpie_boottime() else {
-                throw RunnerError("the node has no lease under which a container could be made")
+                throw RunnerError("the node does not hold a valid lease")
             }
             try armAsWanted()
         }
@@ -76,7 +76,8 @@ final class Guard: @unchecked Sendable {
         guard words.count == 3, words[0] == "opened", let process = pid_t(words[1]),
             let namespace = UInt64(words[2])
         else {
-            throw RunnerError("the guard of containers refused: \(words.joined(separator: " "))")
+            throw RunnerError(
+                "magpie-guard did not create a PID namespace: \(words.joined(separator: " "))")
         }
         return (Sandbox(process: process, namespace: namespace), life, lastLossCount)
     }
@@ -87,7 +88,7 @@ final class Guard: @unchecked Sendable {
         defer { lock.unlock() }
         let answer = try request("watch \(sandbox.process) \(monitor)")
         guard answer == "watching" else {
-            throw RunnerError("the guard of containers refused: \(answer)")
+            throw RunnerError("magpie-guard rejected a request: \(answer)")
         }
     }
 
@@ -127,19 +128,19 @@ final class Guard: @unchecked Sendable {
         guard let deadline = wanted.withLock({ $0 }), deadline != armed else { return }
         let answer = try request("arm \(deadline.nanoseconds)")
         guard answer == "armed" else {
-            throw RunnerError("the guard of containers refused: \(answer)")
+            throw RunnerError("magpie-guard rejected a request: \(answer)")
         }
         armed = deadline
     }
 
     private func connect() throws(RunnerError) {
-        guard !isReleased else { throw RunnerError("the daemon is about to end") }
+        guard !isReleased else { throw RunnerError("the daemon is shutting down") }
         if connection >= 0, (try? request("ping")) != nil { return }
         if reach() { return }
         let result = try Spawner.run(program, [socket])
         guard result.code == 0, reach() else {
             throw RunnerError(
-                "the guard of containers can't be started: \(result.output)\(String(cString: strerror(errno)))"
+                "could not start magpie-guard: \(result.output)\(String(cString: strerror(errno)))"
             )
         }
     }
@@ -169,7 +170,7 @@ final class Guard: @unchecked Sendable {
         guard send(connection, bytes, bytes.count, Int32(MSG_NOSIGNAL)) == bytes.count
         else {
             hangUp()
-            throw RunnerError("the guard of containers is gone")
+            throw RunnerError("lost the connection to magpie-guard")
         }
         var count = recv(connection, &buffer, buffer.count, 0)
         // As when the daemon was stopped, and goes on.
@@ -177,7 +178,7 @@ final class Guard: @unchecked Sendable {
         guard count > 0 else {
             // An answer that comes later would be taken for that of the next request.
             hangUp()
-            throw RunnerError("the guard of containers is gone")
+            throw RunnerError("lost the connection to magpie-guard")
         }
         return String(decoding: buffer[..<count], as: UTF8.self)
     }

@@ -85,7 +85,7 @@ package struct OrdinaryUser: Hashable, Sendable {
         let result = try Spawner.run(launcher, entrance + overlay + ["--", "/bin/true"])
         guard result.code != 0 else { return }
         throw RunnerError(
-            "an ordinary user can't make containers here: "
+            "cannot run rootless containers on this machine: "
                 + UserEntrance.explain(result.output, Files.text))
     }
 
@@ -118,7 +118,7 @@ package struct OrdinaryUser: Hashable, Sendable {
     static func leaveMark(in run: String) throws(RunnerError) {
         var status = stat()
         guard stat("/proc/self/ns/user", &status) == 0 else {
-            throw Files.failure("look at", "/proc/self/ns/user")
+            throw Files.failure("stat", "/proc/self/ns/user")
         }
         try Files.write(Array("\(status.st_ino)".utf8), to: mark(in: run))
     }

@@ -40,7 +40,7 @@ final class ProgramCall: CallEndpoint {
     func open() throws(ContainerFailure) -> CallPump.Ends {
         do {
             guard let process = runner.program(of: paths) else {
-                throw RunnerError("the task does not run any more")
+                throw RunnerError("the task is no longer running")
             }
             let specification = try ProgramSpecification(
                 program, in: paths, beside: process, mark: "\(ProgramCall.mark)=\(number)",
@@ -94,11 +94,11 @@ final class ProgramCall: CallEndpoint {
         // runc hands a terminal over only when it does not wait for the program's end.
         guard !runner.configuration.isRunc else {
             throw RunnerError(
-                "the task's node runs containers by runc, which gives further programs no terminal; "
-                    + "take it without -t, or have its daemon use crun (--runtime)")
+                "exec with a terminal is not supported on this task's node, which uses runc; omit "
+                    + "-t, or start its daemon with crun (--runtime)")
         }
         let listener = magpie_listen(file("sock"))
-        guard listener >= 0 else { throw Files.failure("listen at", file("sock")) }
+        guard listener >= 0 else { throw Files.failure("listen on", file("sock")) }
         defer { Glibc.close(listener) }
         let errors = Glibc.open(file("err"), O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
         guard errors >= 0 else { throw Files.failure("write", file("err")) }
@@ -143,7 +143,7 @@ final class ProgramCall: CallEndpoint {
         self.runtime = nil
         endProcesses()
         if !Files.exists(file("pid")), code != 0 {
-            let message = Files.text(file("log")) ?? "the runtime ended with \(code)"
+            let message = Files.text(file("log")) ?? "it exited with code \(code)"
             return .failed(ContainerRunner.runtimeFailure(message, "start the program in"))
         }
         return .exited(code)

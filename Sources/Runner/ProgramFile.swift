@@ -23,28 +23,28 @@ struct ProgramFile {
             }
             guard head.starts(with: Array("#!".utf8)) else {
                 return Self.kernelKnowsMore
-                    ? nil : "\(program): not a program for this machine (exec format error)"
+                    ? nil : "\(program): not an executable for this machine (exec format error)"
             }
             let line = head.prefix(ProgramFile.lineSizeBytes).dropFirst(2).prefix {
                 $0 != UInt8(ascii: "\n")
             }
             // The kernel splits at spaces and tabs alone: a carriage return is part of the name.
             guard let word = line.split(whereSeparator: { $0 == 0x20 || $0 == 0x09 }).first else {
-                return "\(program): names no interpreter behind #! (exec format error)"
+                return "\(program): no interpreter after #! (exec format error)"
             }
             guard word.last != UInt8(ascii: "\r") else {
-                return "\(program): has Windows (CRLF) line ends; convert it with dos2unix"
+                return "\(program): has Windows (CRLF) line endings; convert it with dos2unix"
             }
             let interpreter = String(decoding: word, as: UTF8.self)
             guard let entry = tree.entry(interpreter) else {
                 return "\(program): its interpreter \(interpreter) is not in the container"
             }
             guard entry.isFile, entry.mode & 0o111 != 0 else {
-                return "\(program): its interpreter \(interpreter) can't be executed"
+                return "\(program): its interpreter \(interpreter) is not executable"
             }
             program = interpreter
         }
-        return "\(path): its interpreters name each other"
+        return "\(path): too many levels of #! interpreters; check them for a loop"
     }
 
     /// Other formats may be known to the kernel by way of `binfmt_misc`.
@@ -64,10 +64,10 @@ struct ElfHead {
     func problem(of program: String, in tree: RootTree) -> String? {
         guard let machine = number(at: 18, size: 2) else { return nil }
         guard Self.machines.contains(machine) else {
-            return "\(program): made for another processor (exec format error)"
+            return "\(program): built for another CPU architecture (exec format error)"
         }
         guard let loader, tree.entry(loader) == nil else { return nil }
-        return "\(program): the loader \(loader) that it needs is not in the container"
+        return "\(program): its dynamic loader \(loader) is not in the container"
     }
 
     /// The program that the kernel starts in place of this one, if it is dynamically linked.

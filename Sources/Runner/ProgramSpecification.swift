@@ -20,7 +20,7 @@ struct ProgramSpecification {
             var capabilities = description["capabilities"] as? [String: Any],
             let settings = description["env"] as? [String],
             let directory = description["cwd"] as? String
-        else { throw RunnerError("the task's description can't be read") }
+        else { throw RunnerError("could not read the container's OCI configuration") }
         // All that is mounted there, too.
         let tree = RootTree("/proc/\(process)/root")
         var user = ProcessUser(description["user"] as? [String: Any] ?? [:])
@@ -37,7 +37,7 @@ struct ProgramSpecification {
         let environment = BundleWriter.merge(settings, added)
         let place = program.workingDirectory ?? directory
         guard place.hasPrefix("/"), tree.entry(place)?.isDirectory == true else {
-            throw RunnerError("the working directory \(place) is none in the container")
+            throw RunnerError("the working directory \(place) is not a directory in the container")
         }
         try BundleWriter.find(
             program.command.first ?? "", in: tree, by: user, at: place,

@@ -76,8 +76,9 @@ package struct RunnerConfiguration: Sendable {
         seccompProfile = RunnerConfiguration.seccompProfileUsual
         guard Files.exists(seccompProfile) else {
             throw RunnerError(
-                "the seccomp profile \(seccompProfile) is missing, and containers don't run without "
-                    + "one; install it with: apt-get install golang-github-containers-common")
+                "the seccomp profile \(seccompProfile) is missing, and containers cannot run "
+                    + "without it; install it with: apt-get install "
+                    + "golang-github-containers-common")
         }
         runDirectory = RunnerConfiguration.runDirectory(for: dataDirectory)
     }

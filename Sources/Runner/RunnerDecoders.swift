@@ -138,7 +138,7 @@ private final class ScratchFolder {
         let usual = Files.isDirectory("/dev/shm") ? "/dev/shm" : "/tmp"
         let base = getenv("TMPDIR").map { String(cString: $0) } ?? usual
         var template = Array("\(base)/magpie-decoders-XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else { throw Files.failure("make", base) }
+        guard mkdtemp(&template) != nil else { throw Files.failure("create", base) }
         path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 

@@ -24,7 +24,11 @@ final class SeccompProfile: @unchecked Sendable {
             let parsed = try? JSONSerialization.jsonObject(with: Data(bytes)) as? [String: Any],
             let action = parsed["defaultAction"] as? String,
             let rules = parsed["syscalls"] as? [[String: Any]]
-        else { throw RunnerError("the seccomp profile \(path) can't be read") }
+        else {
+            throw RunnerError(
+                "the seccomp profile \(path) is unreadable or invalid; reinstall "
+                    + "golang-github-containers-common")
+        }
         self.action = action
         self.rules = rules
         errno = parsed["defaultErrnoRet"]

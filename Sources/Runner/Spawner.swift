@@ -40,7 +40,7 @@ enum Spawner {
             Glibc.kill(id, SIGKILL)
             output =
                 String(decoding: bytes, as: UTF8.self)
-                + "it wrote too much or did not end in time, and was killed"
+                + "the program timed out or wrote too much output, and was killed"
         }
         return Result(code: wait(for: id), output: output)
     }
@@ -69,7 +69,7 @@ enum Spawner {
         let status = magpie_spawn(
             &id, path, argv, envp, directory, source, sink, errorSink, inherited)
         guard status == 0 else {
-            throw RunnerError("can't start \(path): \(String(cString: strerror(status)))")
+            throw RunnerError("could not start \(path): \(String(cString: strerror(status)))")
         }
         return id
     }
@@ -86,7 +86,7 @@ enum Spawner {
 
     static func pipe() throws(RunnerError) -> (reader: Int32, writer: Int32) {
         var ends: [Int32] = [0, 0]
-        guard magpie_pipe(&ends) == 0 else { throw Files.failure("make", "a pipe") }
+        guard magpie_pipe(&ends) == 0 else { throw Files.failure("create", "a pipe") }
         return (ends[0], ends[1])
     }
 }

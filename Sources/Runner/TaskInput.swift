@@ -31,7 +31,8 @@ final class TaskInput: CallEndpoint {
         guard socket >= 0 else {
             throw ContainerFailure(
                 code: 125,
-                message: "the task's input can't be reached: \(String(cString: strerror(errno)))")
+                message:
+                    "could not connect to the task's input: \(String(cString: strerror(errno)))")
         }
         var ends = CallPump.Ends()
         ends.input = socket

@@ -18,7 +18,7 @@ struct Trash: Sendable {
     func take(_ path: String) throws(ImageError) {
         guard Files.exists(path) else { return }
         guard mkdir(directory, 0o700) == 0 || errno == EEXIST else {
-            throw .system("make", directory)
+            throw .system("create", directory)
         }
         let name = String(UInt64.random(in: 0 ... .max), radix: 16)
         guard rename(path, "\(directory)/\(name)") == 0 else { throw .system("remove", path) }

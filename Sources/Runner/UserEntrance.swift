@@ -34,10 +34,13 @@ enum UserEntrance {
         var remedy: String? {
             guard !maps.needsMappers else { return nil }
             let owner = name ?? "\(user)"
-            if mappers == nil { return "apt-get install uidmap" }
-            if name == nil { return "the user \(user) has no name in /etc/passwd" }
+            if mappers == nil {
+                return "install newuidmap and newgidmap with: apt-get install uidmap"
+            }
+            if name == nil { return "add an entry for UID \(user) to /etc/passwd" }
             return
-                "as root: usermod --add-subuids 100000-165535 --add-subgids 100000-165535 \(owner)"
+                "run as root: usermod --add-subuids 100000-165535 --add-subgids 100000-165535 "
+                + "\(owner)"
         }
     }
 
@@ -69,24 +72,25 @@ enum UserEntrance {
         let settings: [(path: String, bad: String, remedy: String)] = [
             (
                 "/proc/sys/user/max_user_namespaces", "0",
-                "user namespaces are switched off (sysctl user.max_user_namespaces is 0)"
+                "user namespaces are disabled (sysctl user.max_user_namespaces is 0)"
             ),
             (
                 "/proc/sys/kernel/unprivileged_userns_clone", "0",
-                "user namespaces are for root alone (sysctl kernel.unprivileged_userns_clone is 0)"
+                "only root may create user namespaces (sysctl kernel.unprivileged_userns_clone is "
+                    + "0)"
             ),
             (
                 "/proc/sys/kernel/apparmor_restrict_unprivileged_userns", "1",
-                "AppArmor keeps user namespaces from ordinary programs "
-                    + "(sysctl kernel.apparmor_restrict_unprivileged_userns is 1)"
+                "AppArmor restricts unprivileged user namespaces (sysctl "
+                    + "kernel.apparmor_restrict_unprivileged_userns is 1)"
             ),
         ]
         let found = settings.first { read($0.path) == $0.bad }?.remedy
         let cause =
             found
             ?? (output.contains("overlay")
-                ? "overlays in user namespaces take Linux 5.11 or later, and a file system with "
-                    + "extended attributes that is not shared over a network"
+                ? "overlayfs in a user namespace needs Linux 5.11 or later, and a local file "
+                    + "system with extended attributes"
                 : nil)
         return [said, cause].compactMap { $0 }.joined(separator: "; ")
             + "; run the daemon as root, or with --no-tasks"

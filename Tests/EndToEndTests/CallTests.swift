@@ -234,7 +234,7 @@ struct CallTests {
             let result = try await ending
             #expect(result.output == "one\n")
             #expect(result.code == 125, "\(result.errors)")
-            #expect(result.errors.contains("input has ended"), "\(result.errors)")
+            #expect(result.errors.contains("input was closed"), "\(result.errors)")
         }
     }
 }

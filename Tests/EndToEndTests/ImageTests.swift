@@ -119,8 +119,8 @@ struct ImageTests {
     private static let refusals = [
         Row("image import /no/such/file box", 1, "no file or directory"),
         Row("image import /etc/hostname Box", 1, "no name of an image"),
-        Row("image import /etc/hostname box", 1, "what was sent is not a tar archive"),
-        Row("image pull 127.0.0.1:1/tool", 1, "can't be reached"),
+        Row("image import /etc/hostname box", 1, "the upload is not a tar archive"),
+        Row("image pull 127.0.0.1:1/tool", 1, "the registry is unreachable"),
         Row("image pull UPPER", 1, "names no image in a registry"),
         Row("image rm nothing", 1, "no image of the name nothing:latest"),
         Row("run --image nothing true", 125, "image import"),

@@ -67,7 +67,7 @@ struct ImageUseTests {
             #expect(try await node.client("image", "import", cut.path, "cut").code == 0)
             #expect(try await node.client("image", "import", bare.path, "bare").code == 0)
             let failed = try await node.client("run", "--image", "cut")
-            #expect(failed.code == 125 && failed.errors.contains("ends too early"), "\(failed)")
+            #expect(failed.code == 125 && failed.errors.contains("is truncated"), "\(failed)")
             #expect(try await cluster.tasks(seenBy: node).map(\.attempts.count) == [1])
             #expect(try await node.client("run", "--image", "bare").output == "bare\n")
             let log = try String(contentsOfFile: node.dataDirectory.path + ".log", encoding: .utf8)

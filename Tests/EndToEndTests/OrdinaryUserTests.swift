@@ -27,7 +27,9 @@ struct OrdinaryUserTests {
             #expect(status.st_uid == user.id)
             let task = try #require(try await cluster.tasks(seenBy: node).first)
             let shown = try await node.client("status", task.id)
-            #expect(shown.output.contains("not limited on this node: memory"), "\(shown.output)")
+            #expect(
+                shown.output.contains("limits not enforced on this node: memory"), "\(shown.output)"
+            )
         }
     }
 
@@ -57,7 +59,9 @@ struct OrdinaryUserTests {
                 #expect(nobody.output == "65534\n", "\(nobody.errors)")
                 let stranger = try await node.client("run", "--user", "0:70000", "true")
                 #expect(stranger.code == 125, "\(stranger.errors)")
-                #expect(stranger.errors.contains("nobody on this node"), "\(stranger.errors)")
+                #expect(
+                    stranger.errors.contains("not mapped on this rootless node"),
+                    "\(stranger.errors)")
             }
         }
     }
@@ -81,7 +85,7 @@ struct OrdinaryUserTests {
             switch kind {
             case .alone:
                 #expect(strict.code == 125)
-                #expect(strict.errors.contains("user 33, who is nobody on this node"))
+                #expect(strict.errors.contains("user 33, which is not mapped"))
                 let loose = try await node.client(["run", "--best-effort"] + read)
                 #expect(loose.output == "word\n", "\(loose.errors)")
             case .withOthers:
@@ -159,15 +163,15 @@ struct OrdinaryUserTests {
             #expect(listed.code == 0 && listed.output.contains(node.name), "\(listed.errors)")
             let doctor = try await Program.run("daemon", ["doctor"], as: user)
             #expect(doctor.code == 0, "\(doctor.output)\(doctor.errors)")
-            #expect(doctor.output.contains("an ordinary user, root of a user namespace"))
-            #expect(doctor.output.contains("tasks have no user but root"))
+            #expect(doctor.output.contains("rootless, in a user namespace"))
+            #expect(doctor.output.contains("tasks can only run as root"))
             // Who is root would not find what runs there.
             let id = try await submit(["sleep", "1000"], to: node)
             try await waitUntilRunning(id, cluster)
             await node.stop()
             let root = try await Program.run(
                 "daemon", ["purge", "--data-dir", node.dataDirectory.path])
-            #expect(root.code == 1 && root.errors.contains("containers of an ordinary user"))
+            #expect(root.code == 1 && root.errors.contains("containers of a rootless daemon"))
         }
     }
 

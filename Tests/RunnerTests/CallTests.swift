@@ -364,7 +364,7 @@ struct CallTests {
                     Issue.record("\(answer)")
                     continue
                 }
-                #expect(reason.contains("input has ended"))
+                #expect(reason.contains("input was closed"))
             }
         }
     }

@@ -25,7 +25,7 @@ struct FaultTests {
         BadProgram(name: "missing", content: [], code: 127, words: "not found"),
         BadProgram(
             name: "forbidden", content: Array("#!/bin/sh\n".utf8), mode: 0o644, code: 126,
-            words: "no permission"),
+            words: "no execute permission"),
         BadProgram(
             name: "orphan", content: Array("#!/no/such/interpreter -x\n".utf8), code: 126,
             words: "interpreter /no/such/interpreter"),
@@ -34,7 +34,7 @@ struct FaultTests {
         BadProgram(name: "text", content: Array("echo hello\n".utf8), code: 126, words: "format"),
         BadProgram(
             name: "foreign", content: foreignHead + [UInt8](repeating: 0, count: 100), code: 126,
-            words: "processor"),
+            words: "CPU architecture"),
         BadProgram(
             name: "loop", content: Array("#!/bin/loop\n".utf8), code: 126, words: "interpreters"),
         BadProgram(
@@ -59,7 +59,7 @@ struct FaultTests {
             }
             #expect(failure.code == row.code)
             #expect(failure.message.contains(row.words), "\(failure.message)")
-            #expect(!failure.message.contains("the runtime could not"))
+            #expect(!failure.message.contains("runtime could not"))
             try await bench.leavesNothing(id)
         }
     }

@@ -18,7 +18,8 @@ import Testing
     private static let whole = TarBuilder.archive { $0.file("word", "here") }
 
     static let faults = [
-        Fault(testDescription: "cut in a file", layer: Array(whole.prefix(514)), words: "ends too"),
+        Fault(
+            testDescription: "cut in a file", layer: Array(whole.prefix(514)), words: "truncated"),
         Fault(
             testDescription: "a wrong header",
             layer: whole.prefix(1_024) + [UInt8](repeating: 7, count: 512), words: "tar header"),
@@ -27,7 +28,7 @@ import Testing
             testDescription: "bad gzip", layer: [0x1F, 0x8B] + [UInt8](repeating: 7, count: 99),
             words: "gzip"),
         Fault(
-            testDescription: "a wrong diff ID", layer: whole, words: "does not hold",
+            testDescription: "a wrong diff ID", layer: whole, words: "does not match",
             content: ImageDigest(of: [])),
         Fault(
             testDescription: "a file as a directory",

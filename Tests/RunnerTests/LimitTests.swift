@@ -35,7 +35,7 @@ struct LimitTests {
             spec.options.isBestEffort = true
             let id = bench.newID()
             #expect(try await bench.finish(id, spec) == .exited(ExitStatus(code: 0)))
-            #expect(bench.notes(of: id) == ["not limited on this node: disk"])
+            #expect(bench.notes(of: id) == ["limits not enforced on this node: disk"])
         }
     }
 
@@ -77,7 +77,7 @@ struct LimitTests {
             spec.options.isBestEffort = true
             let id = bench.newID()
             #expect(try await bench.finish(id, spec) == .exited(ExitStatus(code: 4)))
-            #expect(bench.notes(of: id) == ["not limited on this node: memory, processes"])
+            #expect(bench.notes(of: id) == ["limits not enforced on this node: memory, processes"])
             spec.options.isBestEffort = false
             let second = bench.newID()
             guard case .failed(let both) = try await bench.finish(second, spec) else {

@@ -82,19 +82,21 @@ import Testing
         func explain(_ output: String, _ path: String = "", _ value: String = "") -> String {
             UserEntrance.explain(output) { $0 == path ? value : nil }
         }
-        let denied = "magpie-launch: unshare user namespace: Operation not permitted\n"
-        #expect(explain(denied).hasPrefix("magpie-launch: unshare"))
+        let denied = "magpie-launch: could not create a user namespace: Operation not permitted\n"
+        #expect(explain(denied).hasPrefix("magpie-launch: could not create"))
         #expect(explain(denied).hasSuffix("run the daemon as root, or with --no-tasks"))
         #expect(
             explain(denied, "/proc/sys/kernel/unprivileged_userns_clone", "0")
-                .contains("user namespaces are for root alone"))
+                .contains("only root may create user namespaces"))
         #expect(
             explain(denied, "/proc/sys/kernel/apparmor_restrict_unprivileged_userns", "1")
                 .contains("AppArmor"))
         #expect(
             !explain(denied, "/proc/sys/kernel/apparmor_restrict_unprivileged_userns", "0")
                 .contains("AppArmor"))
-        #expect(explain("magpie-launch: overlay /x: Invalid argument").contains("Linux 5.11"))
+        #expect(
+            explain("magpie-launch: could not mount an overlay at /x: Invalid argument").contains(
+                "Linux 5.11"))
     }
 
     @Test func `a node knows who is somebody on it`() throws {

@@ -14,7 +14,7 @@ import Testing
         let result = try Spawner.run(
             "/bin/sh", ["-c", "echo begun; exec sleep 1000"], within: .milliseconds(100))
         #expect(result.code == 137)
-        #expect(result.output.hasSuffix("it wrote too much or did not end in time, and was killed"))
+        #expect(result.output.hasSuffix("timed out or wrote too much output, and was killed"))
     }
 
     @Test func `a program whose witness has ended is killed, and one that ends is not`() throws {

@@ -24,7 +24,7 @@ struct BlobDirectory {
         let descriptor = Glibc.open(path(of: digest), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)
         guard descriptor >= 0 else {
             guard errno == ENOENT else { throw .system("open", path(of: digest)) }
-            throw ImageError(.notFound, "the blob \(digest) is not here")
+            throw ImageError(.notFound, "blob \(digest) is not on this node")
         }
         return descriptor
     }
@@ -49,7 +49,7 @@ struct BlobDirectory {
         _ digest: ImageDigest, until deadline: ContinuousClock.Instant
     ) throws(ImageError) {
         let stream = ByteStream(
-            file: try open(digest), subject: "the blob \(digest)", until: deadline)
+            file: try open(digest), subject: "blob \(digest)", until: deadline)
         guard try stream.finish(sizeBytesMax: .max) == digest else { throw removeDamaged(digest) }
     }
 
@@ -58,7 +58,8 @@ struct BlobDirectory {
         unlink(path(of: digest))
         return ImageError(
             .corrupt,
-            "the blob \(digest) was damaged on this node's disk; it was removed and must come again"
+            "blob \(digest) was damaged on this node's disk; it was removed and must be fetched "
+                + "again"
         )
     }
 

@@ -150,14 +150,14 @@ final class ByteStream {
     }
 
     private var tooSlow: ImageError {
-        ImageError(.timedOut, "reading \(subject) took too long, and was given up")
+        ImageError(.timedOut, "timed out reading \(subject)")
     }
 
     private func failure(_ code: Int32, _ text: String) -> ImageError {
         let reason = ImageTools.lastLine(text)
         let isCut = ["nexpected end", "premature", "truncated"].contains { text.contains($0) }
-        if isCut { return ImageError(.truncated, "\(subject) ends too early: \(reason)") }
-        return ImageError(failureCode, "\(subject) can't be read (code \(code)): \(reason)")
+        if isCut { return ImageError(.truncated, "\(subject) is truncated: \(reason)") }
+        return ImageError(failureCode, "could not read \(subject) (exit code \(code)): \(reason)")
     }
 
     private func fill() throws(ImageError) {

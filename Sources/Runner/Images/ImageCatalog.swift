@@ -49,7 +49,10 @@ struct ImageCatalog {
         _ image: ImageDigest, _ manifest: ImageManifest
     ) throws(ImageError) {
         guard images[image] != nil || images.count < limits.imagesMax else {
-            throw ImageError(.tooLarge, "this node has \(limits.imagesMax) images already")
+            throw ImageError(
+                .tooLarge,
+                "this node has reached its limit of \(limits.imagesMax) images; remove unused "
+                    + "images")
         }
         try blobs.sync()
         let now = clock()
@@ -80,7 +83,7 @@ struct ImageCatalog {
     func missing(of image: ImageDigest) throws(ImageError) -> [BlobDescriptor] {
         // A manifest that was found damaged has been removed, and must come again first.
         guard let record = images[image], blobs.sizeBytes(of: image) != nil else {
-            throw ImageError(.notFound, "the image \(image) is not on this node")
+            throw ImageError(.notFound, "image \(image) is not on this node")
         }
         return record.manifest.blobs.filter { !blobs.has($0) }
     }
@@ -103,10 +106,13 @@ struct ImageCatalog {
 
     mutating func setName(_ name: ImageName, to image: ImageDigest) throws(ImageError) {
         guard images[image] != nil else {
-            throw ImageError(.notFound, "the image \(image) is not on this node")
+            throw ImageError(.notFound, "image \(image) is not on this node")
         }
         guard names[name] != nil || names.count < limits.namesMax else {
-            throw ImageError(.tooLarge, "this node has \(limits.namesMax) image names already")
+            throw ImageError(
+                .tooLarge,
+                "this node has reached its limit of \(limits.namesMax) image names; remove unused "
+                    + "names")
         }
         var changed = names
         changed[name] = image
@@ -126,7 +132,7 @@ struct ImageCatalog {
         let object: [String: Any] = ["version": 1, "names": entries]
         let options: JSONSerialization.WritingOptions = [.sortedKeys, .prettyPrinted]
         guard let data = try? JSONSerialization.data(withJSONObject: object, options: options)
-        else { throw ImageError(.failed, "the image names can't be encoded") }
+        else { throw ImageError(.failed, "could not encode the image names") }
         let fresh = "\(directory)/work/names.json"
         defer { unlink(fresh) }
         try Files.put(Array(data), at: fresh)
@@ -142,7 +148,7 @@ struct ImageCatalog {
         let path = "\(directory)/names.json"
         guard Files.exists(path) else { return [:] }
         let damaged = ImageError(
-            .corrupt, "\(path) is damaged; remove it to go on without names of images")
+            .corrupt, "\(path) is damaged; remove it to continue without the stored image names")
         guard let bytes = Files.read(path),
             let object = try? JSONText.object(bytes, path),
             let entries = try? object.objects("names", countMax: limits.namesMax)
@@ -257,12 +263,12 @@ struct ImageCatalog {
                 images[digest] = Record(
                     manifest: manifest, lastUse: time, lastUseOnDisk: time)
             } catch {
-                notices.append("the image \(digest) is lost: \(error)")
+                notices.append("dropped image \(digest), which could not be loaded: \(error)")
                 unlink(mark(digest))
             }
         }
         for (name, digest) in names.sorted(by: { $0.key < $1.key }) where images[digest] == nil {
-            notices.append("the image name \(name) is lost with its image \(digest)")
+            notices.append("dropped image name \(name) because its image \(digest) is missing")
         }
         let known = images
         try removeNames { _, digest in known[digest] == nil }
@@ -274,7 +280,8 @@ struct ImageCatalog {
             if !ImageCatalog.isOurs(path) {
                 // Whom an ordinary user had for his tasks, he needs to have their files removed.
                 notices.append(
-                    "an image was unpacked with other users; what only they can remove of it stays in "
+                    "an image was unpacked under a different UID mapping; files that this daemon "
+                        + "cannot remove remain in "
                         + trash.directory)
             }
             try trash.clear(path)
@@ -307,7 +314,7 @@ extension Files {
     /// Makes a file that was not there, for writing.
     static func create(_ path: String) throws(ImageError) -> Int32 {
         let descriptor = open(path, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw .system("make", path) }
+        guard descriptor >= 0 else { throw .system("create", path) }
         return descriptor
     }
 }

@@ -51,7 +51,8 @@ package struct ImageConfiguration: Hashable, Sendable {
                 (text) throws(ImageError) in
                 guard let digest = ImageDigest(text) else {
                     throw ImageError(
-                        .notAnImage, "the image's configuration names a layer without SHA-256")
+                        .notAnImage,
+                        "the image's configuration lists a layer without a SHA-256 digest")
                 }
                 return digest
             }
@@ -144,10 +145,10 @@ struct JSONText {
     }
 
     private func wrong(_ key: String) -> ImageError {
-        ImageError(.notAnImage, "\(subject) has no proper \(key)")
+        ImageError(.notAnImage, "\(subject) has a missing or invalid field '\(key)'")
     }
 
     private func tooLarge(_ key: String) -> ImageError {
-        ImageError(.tooLarge, "\(subject) has a larger \(key) than is allowed")
+        ImageError(.tooLarge, "field '\(key)' of \(subject) is too large")
     }
 }

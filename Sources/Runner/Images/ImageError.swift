@@ -75,7 +75,7 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
         default: kind = .failed
         }
         var error = ImageError(
-            kind, "can't \(operation) \(path): \(String(cString: strerror(code)))")
+            kind, "could not \(operation) \(path): \(String(cString: strerror(code)))")
         error.isNodeFault = [EIO, EROFS, EMFILE, ENFILE, ENOMEM].contains(code)
         return error
     }

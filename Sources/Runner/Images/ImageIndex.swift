@@ -60,8 +60,9 @@ struct ImageIndex {
         guard let best = fitting.min(by: { $0.rank < $1.rank }) else {
             throw ImageError(
                 .otherPlatform,
-                "the image is for \(Set(named.map(\.platform)).sorted().joined(separator: ", ")), "
-                    + "and not for \(Platform.current)")
+                "the image is built for "
+                    + "\(Set(named.map(\.platform)).sorted().joined(separator: ", ")), but this "
+                    + "node is \(Platform.current)")
         }
         // Platforms of one image, or copies of one manifest, are no choice for the user to make.
         let rivals = fitting.map(\.entry).filter {
@@ -113,7 +114,7 @@ enum ImageChoice {
             throw ImageError(.empty, "the archive's manifest.json lists no image")
         }
         guard matches.count == 1 else {
-            throw ambiguity(among: matches.map { names[$0].first ?? "one without a name" })
+            throw ambiguity(among: matches.map { names[$0].first ?? "an unnamed image" })
         }
         return first
     }
@@ -122,7 +123,7 @@ enum ImageChoice {
     static func ambiguity(among names: [String]) -> ImageError {
         ImageError(
             .notAnImage,
-            "there are several images in it (\(Set(names).sorted().joined(separator: ", "))): "
-                + "import it under the name of one of them")
+            "the source contains several images (\(Set(names).sorted().joined(separator: ", "))); "
+                + "import it under one of these names")
     }
 }

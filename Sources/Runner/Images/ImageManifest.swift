@@ -49,7 +49,7 @@ package struct ImageManifest: Hashable, Sendable {
         }
         let object = try JSONText.object(bytes, "the image's manifest")
         guard let configuration = try object.object("config") else {
-            throw ImageError(.notAnImage, "the image's manifest names no configuration")
+            throw ImageError(.notAnImage, "the image's manifest has no configuration")
         }
         self.configuration = try ImageManifest.blob(
             configuration, sizeBytesMax: UInt64(limits.configurationSizeBytesMax))
@@ -70,11 +70,12 @@ package struct ImageManifest: Hashable, Sendable {
     ) throws(ImageError) -> BlobDescriptor {
         let text = try object.text("digest")
         guard let digest = ImageDigest(text) else {
-            throw ImageError(.notAnImage, "the image's manifest names a blob without SHA-256")
+            throw ImageError(
+                .notAnImage, "the image's manifest lists a blob without a SHA-256 digest")
         }
         let size = try object.count("size")
         guard size <= sizeBytesMax else {
-            throw ImageError(.tooLarge, "the blob \(digest) is larger than \(sizeBytesMax) bytes")
+            throw ImageError(.tooLarge, "blob \(digest) is larger than \(sizeBytesMax) bytes")
         }
         return BlobDescriptor(digest: digest, sizeBytes: size)
     }

@@ -96,7 +96,7 @@ extension ImageStore {
                 decompressed(path, compression, subject: path, copyingTo: sink),
                 needsEnd: compression == .none, limits: limits)
         }
-        guard !scan.isEmpty else { throw ImageError(.empty, "there is nothing in \(path)") }
+        guard !scan.isEmpty else { throw ImageError(.empty, "\(path) contains no files") }
         switch scan.kind {
         case .rootFileSystem:
             guard let layer = copied else {
@@ -158,7 +158,7 @@ extension ImageStore {
     private func unpackLayout(
         _ archive: String, _ compression: Compression, to layout: String, subject: String
     ) throws(ImageError) {
-        guard mkdir(layout, 0o700) == 0 else { throw .system("make", layout) }
+        guard mkdir(layout, 0o700) == 0 else { throw .system("create", layout) }
         let stream = try decompressed(archive, compression, subject: subject)
         var tar = TarReader(stream, needsEnd: false)
         var unpacker = try LayerUnpacker(root: layout, limits: limits)
@@ -275,7 +275,7 @@ struct ArchiveScan {
             guard stream.countBytes <= limits.unpackedSizeBytesMax else {
                 throw ImageError(
                     .tooLarge,
-                    "\(stream.subject) holds more than \(limits.unpackedSizeBytesMax) bytes")
+                    "\(stream.subject) unpacks to more than \(limits.unpackedSizeBytesMax) bytes")
             }
             guard !entry.path.isEmpty else { continue }
             isEmpty = false

@@ -27,7 +27,7 @@ extension ImageStore {
             chosen = try ImageIndex(bytes, limits: limits).choose(tag: tag, of: name)
         }
         guard !chosen.isIndex else {
-            throw ImageError(.tooLarge, "\(path) has too many indexes above its image")
+            throw ImageError(.tooLarge, "\(path) has too many nested image indexes")
         }
         var parts = ImageParts(
             manifest: try layout.read(chosen.blob, sizeBytesMax: limits.manifestSizeBytesMax))
@@ -65,7 +65,9 @@ extension ImageStore {
         }
         let configuration = try ImageConfiguration(bytes, limits: limits)
         guard configuration.layers.count == manifest.layers.count else {
-            throw ImageError(.notAnImage, "the image's manifest and configuration do not agree")
+            throw ImageError(
+                .notAnImage,
+                "the image's manifest and configuration list different numbers of layers")
         }
         try configuration.checkPlatform()
     }
@@ -80,7 +82,8 @@ extension ImageConfiguration {
         guard isFitting else {
             throw ImageError(
                 .otherPlatform,
-                "the image is for \(operatingSystem)/\(architecture), and not for \(Platform.current)"
+                "the image is built for \(operatingSystem)/\(architecture), but this node is "
+                    + "\(Platform.current)"
             )
         }
     }
@@ -97,7 +100,7 @@ struct LayoutDirectory {
     func read(_ blob: BlobDescriptor, sizeBytesMax: Int) throws(ImageError) -> [UInt8] {
         guard blob.sizeBytes <= UInt64(sizeBytesMax) else {
             throw ImageError(
-                .tooLarge, "the blob \(blob.digest) is larger than \(sizeBytesMax) bytes")
+                .tooLarge, "blob \(blob.digest) is larger than \(sizeBytesMax) bytes")
         }
         guard let bytes = Files.readInside(path, path(of: blob.digest), limit: sizeBytesMax + 1)
         else { throw missing(blob) }
@@ -123,7 +126,7 @@ struct LayoutDirectory {
         let sink = isOurs ? -1 : try createOrClose(source, file)
         defer { if sink >= 0 { close(sink) } }
         let stream = ByteStream(
-            file: source, subject: "the blob \(blob.digest)", copyingTo: sink, until: deadline)
+            file: source, subject: "blob \(blob.digest)", copyingTo: sink, until: deadline)
         let digest = try stream.finish(sizeBytesMax: blob.sizeBytes)
         try check(blob, digest, stream.countBytes)
         guard isOurs else { return }
@@ -148,14 +151,14 @@ struct LayoutDirectory {
     ) throws(ImageError) {
         guard size >= blob.sizeBytes else {
             throw ImageError(
-                .truncated, "the blob \(blob.digest) is cut: \(size) bytes of \(blob.sizeBytes)")
+                .truncated, "blob \(blob.digest) is truncated: \(size) of \(blob.sizeBytes) bytes")
         }
         guard digest == blob.digest, size == blob.sizeBytes else {
-            throw ImageError(.corrupt, "the blob \(blob.digest) is not what its digest says")
+            throw ImageError(.corrupt, "blob \(blob.digest) does not match its digest")
         }
     }
 
     private func missing(_ blob: BlobDescriptor) -> ImageError {
-        ImageError(.truncated, "\(path) lacks the blob \(blob.digest)")
+        ImageError(.truncated, "blob \(blob.digest) is missing from \(path)")
     }
 }

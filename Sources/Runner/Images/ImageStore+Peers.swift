@@ -50,7 +50,7 @@ extension ImageStore {
         let bytes = try await read(blob, offset: offset, count: ImageChunk.sizeBytesMax)
         guard let total = blobs.sizeBytes(of: blob), offset <= total,
             UInt64(bytes.count) <= total - offset
-        else { throw ImageError(.notFound, "the blob \(blob) is not here") }
+        else { throw ImageError(.notFound, "blob \(blob) is not on this node") }
         return ImageChunk(offset: offset, bytes: bytes, totalBytes: total)
     }
 
@@ -72,7 +72,7 @@ extension ImageStore {
     package func receive(manifest bytes: [UInt8], of image: ImageDigest) async throws(ImageError) {
         try await perform(on: light) { [self] () throws(ImageError) in
             guard bytes.count <= limits.manifestSizeBytesMax, ImageDigest(of: bytes) == image else {
-                throw ImageError(.corrupt, "what came as the manifest \(image) is something else")
+                throw ImageError(.corrupt, "the received manifest does not match digest \(image)")
             }
             let parts = ImageParts(manifest: bytes)
             _ = try withWork { (work) throws(ImageError) in
@@ -111,7 +111,7 @@ extension ImageStore {
             receiving.count < limits.writersMax && receiving.insert(blob).inserted
         }
         guard isFree else {
-            throw ImageError(.busy, "the blob \(blob) can't be taken in at the moment")
+            throw ImageError(.busy, "cannot receive blob \(blob) at the moment; try again later")
         }
         addHold(image)
         addHold(blob)
@@ -120,7 +120,7 @@ extension ImageStore {
         }
         guard let named else {
             releaseBlob(blob, of: image)
-            throw ImageError(.notFound, "no image \(image) with a blob \(blob) is known here")
+            throw ImageError(.notFound, "this node has no image \(image) with blob \(blob)")
         }
         return named
     }
@@ -156,7 +156,7 @@ package final class BlobWriter: @unchecked Sendable {
         self.image = image
         path = "\(store.directory)/incoming/\(blob.digest.hex)"
         descriptor = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw .system("make", path) }
+        guard descriptor >= 0 else { throw .system("create", path) }
         do throws(ImageError) {
             let copy = dup(descriptor)
             guard copy >= 0 else { throw .system("open", path) }
@@ -189,7 +189,9 @@ package final class BlobWriter: @unchecked Sendable {
             guard store.lock.withLock({ !isOver }) else { throw over }
             guard UInt64(bytes.count) <= blob.sizeBytes - written else {
                 throw giveUp(
-                    ImageError(.tooLarge, "more came of the blob \(blob.digest) than was announced")
+                    ImageError(
+                        .tooLarge,
+                        "received more data for blob \(blob.digest) than its manifest declares")
                 )
             }
             var fresh = hash
@@ -216,12 +218,13 @@ package final class BlobWriter: @unchecked Sendable {
             guard written == blob.sizeBytes else {
                 throw ImageError(
                     .truncated,
-                    "of the blob \(blob.digest) came \(written) of \(blob.sizeBytes) bytes")
+                    "blob \(blob.digest) is truncated: received \(written) of \(blob.sizeBytes) "
+                        + "bytes")
             }
             guard hash.digest() == blob.digest else {
                 throw giveUp(
                     ImageError(
-                        .corrupt, "what came as the blob \(blob.digest) is something else"))
+                        .corrupt, "the received blob does not match digest \(blob.digest)"))
             }
             guard fsync(descriptor) == 0 else { throw giveUp(.system("write", path)) }
             do throws(ImageError) {
@@ -237,7 +240,7 @@ package final class BlobWriter: @unchecked Sendable {
     }
 
     private var over: ImageError {
-        ImageError(.failed, "the blob \(blob.digest) is not taken in any more")
+        ImageError(.failed, "the transfer of blob \(blob.digest) has already ended")
     }
 
     private func giveUp(_ error: ImageError) -> ImageError {

@@ -33,8 +33,8 @@ package struct RegistryAccess: Hashable, Sendable {
         guard let colon = text.firstIndex(of: ":"), colon != text.startIndex else {
             throw ImageError(
                 .denied,
-                "the credentials are neither USER:PASSWORD nor the content of a file "
-                    + "that 'podman login' writes")
+                "invalid registry credentials; use USER:PASSWORD or the content of an auth file "
+                    + "from 'podman login'")
         }
         let token = Data(text.utf8).base64EncodedString()
         return #"{"auths":{"\#(host)":{"auth":"\#(token)"}}}"#
@@ -98,13 +98,13 @@ extension ImageStore {
         if let directory = access.certificatesDirectory {
             guard Files.isDirectory(directory) else {
                 throw ImageError(
-                    .notFound, "the certificates' directory \(directory) does not exist")
+                    .notFound, "the certificate directory \(directory) does not exist")
             }
             options.append("cert-dir=\(Files.realPath(directory))")
         }
         if let text = access.authority {
             guard mkdir("\(work)/certificates", 0o700) == 0 else {
-                throw .system("make", "\(work)/certificates")
+                throw .system("create", "\(work)/certificates")
             }
             try Files.put(Array(text.utf8), at: "\(work)/certificates/authority.crt")
             options.append("cert-dir=certificates")

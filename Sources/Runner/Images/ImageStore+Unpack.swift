@@ -72,14 +72,15 @@ extension ImageStore {
             catalog.touch(image)
             return catalog.images[image] != nil
         }
-        guard isKnown else { throw ImageError(.notFound, "the image \(image) is not on this node") }
+        guard isKnown else { throw ImageError(.notFound, "image \(image) is not on this node") }
         if let path = unpackedRoot(of: image) { return path }
         let manifest = try readManifest(image)
         let missing = manifest.blobs.filter { blobs.sizeBytes(of: $0.digest) == nil }
         guard missing.isEmpty else {
             throw ImageError(
                 .incomplete,
-                "\(missing.count) of \(manifest.blobs.count) blobs of the image \(image) are missing"
+                "image \(image) is incomplete: \(missing.count) of \(manifest.blobs.count) blobs "
+                    + "are missing"
             )
         }
         let configuration = try readConfiguration(of: manifest)
@@ -87,7 +88,7 @@ extension ImageStore {
         return try withWork { (work) throws(ImageError) in
             let root = "\(work)/rootfs"
             guard mkdir(root, 0o755) == 0, chmod(root, 0o755) == 0 else {
-                throw .system("make", root)
+                throw .system("create", root)
             }
             let (size, foreigner) = try unpackLayers(manifest, configuration, into: root)
             try Files.put(Array("\(size)".utf8), at: "\(work)/size")
@@ -132,12 +133,14 @@ extension ImageStore {
                 // As with docker the content decides: media types are often wrong.
                 let path = blobs.path(of: digest)
                 let stream = try decompressed(
-                    path, try compression(of: path), subject: "the layer \(digest)")
+                    path, try compression(of: path), subject: "layer \(digest)")
                 var tar = TarReader(stream, needsEnd: false)
                 try unpacker.apply(&tar)
                 guard try stream.finish(sizeBytesMax: limits.unpackedSizeBytesMax) == content else {
                     throw ImageError(
-                        .corrupt, "the layer \(digest) does not hold what the image says")
+                        .corrupt,
+                        "the content of layer \(digest) does not match the digest in the "
+                            + "image's configuration")
                 }
             } catch {
                 // Damage on this disk, or an image that was made so? The blob's own digest tells.

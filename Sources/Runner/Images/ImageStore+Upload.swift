@@ -22,7 +22,7 @@ extension ImageStore {
             sizeBytes += UInt64(piece.count)
             guard sizeBytes <= sizeBytesMax else {
                 throw ImageError(
-                    .tooLarge, "an import may have \(sizeBytesMax >> 30) GiB, and this has more")
+                    .tooLarge, "the upload exceeds the import limit of \(sizeBytesMax >> 30) GiB")
             }
             try await perform(on: light) { () throws(ImageError) in
                 try Files.writeAll(piece, to: file.descriptor, file.path)
@@ -33,7 +33,7 @@ extension ImageStore {
         } catch let error as ImageError {
             // The sender knows no such path.
             throw ImageError(
-                error.code, error.description.replacing(file.path, with: "what was sent"))
+                error.code, error.description.replacing(file.path, with: "the upload"))
         }
     }
 }
@@ -48,7 +48,7 @@ private final class UploadFile: Sendable {
         descriptor = mkstemp(&template)
         path = String(
             decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-        guard descriptor >= 0 else { throw .system("make", path) }
+        guard descriptor >= 0 else { throw .system("create", path) }
         _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
     }
 

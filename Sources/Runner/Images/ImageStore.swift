@@ -194,7 +194,7 @@ package final class ImageStore: @unchecked Sendable {
             }
             guard isKnown else {
                 letGo(image)
-                throw ImageError(.notFound, "the image \(image) is not on this node")
+                throw ImageError(.notFound, "image \(image) is not on this node")
             }
         }
     }
@@ -238,7 +238,7 @@ package final class ImageStore: @unchecked Sendable {
         _ body: (String) throws(ImageError) -> Value
     ) throws(ImageError) -> Value {
         var template = Array("\(directory)/work/XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else { throw .system("make", "\(directory)/work") }
+        guard mkdtemp(&template) != nil else { throw .system("create", "\(directory)/work") }
         let path = String(
             decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
         defer { try? Tree.remove(Array(path.utf8)) }
@@ -257,7 +257,9 @@ package final class ImageStore: @unchecked Sendable {
         let bytes = try blobs.verified(digest, sizeBytesMax: limits.configurationSizeBytesMax)
         let configuration = try ImageConfiguration(bytes, limits: limits)
         guard configuration.layers.count == manifest.layers.count else {
-            throw ImageError(.notAnImage, "the image's manifest and configuration do not agree")
+            throw ImageError(
+                .notAnImage,
+                "the image's manifest and configuration list different numbers of layers")
         }
         return configuration
     }

@@ -102,11 +102,11 @@ struct LayerUnpacker: ~Copyable {
             let result = Tree.withPath(entry.link) { link in
                 Tree.withPath(name) { symlinkat(link, parent, $0) }
             }
-            guard result == 0 else { throw failure("make", entry) }
+            guard result == 0 else { throw failure("create", entry) }
             try settle(entry, name)
         case .directory:
             guard Tree.withPath(name, { mkdirat(parent, $0, 0o755) }) == 0 else {
-                throw failure("make", entry)
+                throw failure("create", entry)
             }
             try settleLater(entry)
         case .characterDevice, .blockDevice, .pipe: try makeNode(entry, name)
@@ -140,9 +140,9 @@ struct LayerUnpacker: ~Copyable {
         sizeBytes += entry.sizeBytes
         let flags = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC
         let descriptor = Tree.withPath(name) { openat(parent, $0, flags, 0o600) }
-        guard descriptor >= 0 else { throw failure("make", entry) }
+        guard descriptor >= 0 else { throw failure("create", entry) }
         defer { close(descriptor) }
-        let subject = "the image's \(entry.shown)"
+        let subject = "image file \(entry.shown)"
         if tar.isSparse, ftruncate(descriptor, off_t(entry.sizeBytes)) != 0 {
             throw .system("write", subject)
         }
@@ -201,7 +201,7 @@ struct LayerUnpacker: ~Copyable {
             magpie_make_node(parent, $0, kind | 0o600, entry.major, entry.minor)
         }
         if result != 0, errno == EPERM { return }
-        guard result == 0 else { throw failure("make", entry) }
+        guard result == 0 else { throw failure("create", entry) }
         try settle(entry, name)
     }
 
@@ -218,7 +218,7 @@ struct LayerUnpacker: ~Copyable {
         } else if !name.starts(with: LayerUnpacker.reserved) {
             let victim = Array(name.dropFirst(LayerUnpacker.whiteout.count))
             guard !victim.isEmpty, victim != [0x2E], victim != [0x2E, 0x2E] else {
-                throw ImageError(.unsafePath, "the image has a wrong whiteout: \(entry.shown)")
+                throw ImageError(.unsafePath, "the image has an invalid whiteout: \(entry.shown)")
             }
             try Tree.remove(path(of: victim), unless: fresh.contains)
         }
@@ -244,7 +244,7 @@ struct LayerUnpacker: ~Copyable {
         var buffer = [CChar](repeating: 0, count: 4_096)
         let length = readlink("/proc/self/fd/\(parent)", &buffer, 4_095)
         guard length >= 0, length <= LayerUnpacker.depthBytesMax else {
-            throw ImageError(.unsafePath, "the image has directories that are too deep")
+            throw ImageError(.unsafePath, "the image's directories are nested too deeply")
         }
     }
 
@@ -268,7 +268,7 @@ struct LayerUnpacker: ~Copyable {
     }
 
     private func missing(_ directory: [UInt8]) -> ImageError {
-        .system("make the image's", String(decoding: directory, as: UTF8.self))
+        .system("create image directory", String(decoding: directory, as: UTF8.self))
     }
 
     private mutating func settleLater(_ directory: TarEntry) throws(ImageError) {
@@ -276,7 +276,7 @@ struct LayerUnpacker: ~Copyable {
         guard directoriesSizeBytes <= limits.directoriesSizeBytesMax else {
             throw ImageError(
                 .tooLarge,
-                "names and attributes of a layer's directories take more than "
+                "the names and attributes of a layer's directories exceed "
                     + "\(limits.directoriesSizeBytesMax) bytes")
         }
         directories.append(directory)
@@ -303,13 +303,13 @@ struct LayerUnpacker: ~Copyable {
         guard
             magpie_set_status(
                 descriptor, user, Int64(entry.group), entry.mode, entry.seconds) == 0
-        else { throw failure("set the status of", entry) }
+        else { throw failure("set the owner, mode or time of", entry) }
         for attribute in entry.attributes where LayerUnpacker.isAllowed(attribute.name) {
             let result = attribute.value.withUnsafeBytes {
                 magpie_set_attribute(descriptor, attribute.name, $0.baseAddress, $0.count)
             }
             guard result == 0 || errno == EPERM || errno == ENOTSUP else {
-                throw failure("set an attribute of", entry)
+                throw failure("set an extended attribute of", entry)
             }
         }
     }
@@ -335,7 +335,7 @@ struct LayerUnpacker: ~Copyable {
             }
             return utimensat(parent, name, &times, AT_SYMLINK_NOFOLLOW) == 0
         }
-        guard isDone else { throw failure("set the status of", entry) }
+        guard isDone else { throw failure("set the owner, mode or time of", entry) }
     }
 
     /// A path to something in the current directory that is as short as can be.
@@ -346,7 +346,7 @@ struct LayerUnpacker: ~Copyable {
     private func failure(_ operation: String, _ entry: TarEntry, _ code: Int32 = errno)
         -> ImageError
     {
-        let error = ImageError.system(operation, "the image's \(entry.shown)", errno: code)
+        let error = ImageError.system(operation, "image file \(entry.shown)", errno: code)
         // A member that refers to what is not there is the image's fault.
         return error.code == .notFound ? ImageError(.notAnImage, error.description) : error
     }

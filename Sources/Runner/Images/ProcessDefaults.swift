@@ -53,10 +53,10 @@ package struct ProcessDefaults: Hashable, Sendable {
         /// The sentence for people.
         package var description: String {
             switch self {
-            case .noCommand: "the image has no command of its own, and the task has none either"
+            case .noCommand: "neither the image nor the task has a command; give the task a command"
             case .relativeWorkingDirectory(let path):
-                "the working directory '\(path)' must begin with /"
-            case .unknownSignal(let name): "there is no signal '\(name)'"
+                "the working directory '\(path)' must be an absolute path"
+            case .unknownSignal(let name): "unknown signal '\(name)'"
             }
         }
     }

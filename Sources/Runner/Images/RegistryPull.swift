@@ -44,7 +44,7 @@ final class RegistryPull {
             }
             return try copy(found.source, found.manifest)
         }
-        throw first ?? ImageError(.notFound, "there is no repository for \(name)")
+        throw first ?? ImageError(.notFound, "no repository found for \(name)")
     }
 
     /// Follows indexes to the manifest for this machine; skopeo's own choice ignores variants.
@@ -61,11 +61,13 @@ final class RegistryPull {
             // Skopeo checks the digest of a manifest when it copies it.
             guard !index.entries.isEmpty else { return (source, bytes) }
             guard digest == nil || digest == ImageDigest(of: bytes) else {
-                throw ImageError(.corrupt, "the registry's index of \(name) has another digest")
+                throw ImageError(
+                    .corrupt, "the registry's index for \(name) does not match the requested digest"
+                )
             }
             digest = try index.choose(tag: name.tag).blob.digest
         }
-        throw ImageError(.tooLarge, "\(name) has too many indexes above its image")
+        throw ImageError(.tooLarge, "\(name) has too many nested image indexes")
     }
 
     private func copy(_ source: String, _ bytes: [UInt8]) throws(ImageError) {
@@ -133,7 +135,8 @@ final class RegistryPull {
         guard .now < lastProgress + limits.stallTimeMax else {
             throw ImageError(
                 .unreachable,
-                "the registry \(host) sent nothing for \(Int(limits.stallTimeMax.seconds)) s")
+                "the pull stalled: registry \(host) sent no data for "
+                    + "\(Int(limits.stallTimeMax.seconds)) s")
         }
     }
 }

@@ -26,7 +26,7 @@ struct Skopeo {
         self.limits = limits
         deadline = .now + limits.operationTimeMax
         for folder in ["scratch", "layout", "layout/blobs", "layout/blobs/sha256"] {
-            guard mkdir("\(work)/\(folder)", 0o700) == 0 else { throw .system("make", folder) }
+            guard mkdir("\(work)/\(folder)", 0o700) == 0 else { throw .system("create", folder) }
         }
     }
 
@@ -119,7 +119,7 @@ struct Skopeo {
     }
 
     private var tooSlow: ImageError {
-        ImageError(.timedOut, "fetching \(subject) took too long, and was given up")
+        ImageError(.timedOut, "timed out pulling \(subject)")
     }
 
     /// Paths are relative to the work directory: a colon in one would be read as a tag.

@@ -11,17 +11,20 @@ enum SkopeoFailure {
     private static let table: [Row] = [
         (.noSpace, "the disk is full", ["no space left on device", "disk quota exceeded"]),
         (
-            .denied, "the registry refuses these credentials, or wants some",
+            .denied, "the registry requires credentials, or rejected the ones given",
             [
                 "unauthorized:", "authentication required", "denied:", "403 Forbidden",
                 "403 (Forbidden)", "401 (Unauthorized)", "invalid username/password",
                 "StatusCode: 403",
             ]
         ),
-        (.untrusted, "the registry does not use TLS, which is required off loopback", [plainHTTP]),
+        (
+            .untrusted, "the registry does not use TLS, which is required except on loopback",
+            [plainHTTP]
+        ),
         (.untrusted, "the registry's certificate is not trusted", ["x509:", "certificate signed"]),
         (
-            .otherPlatform, "the image is not for \(Platform.current)",
+            .otherPlatform, "the image is not built for \(Platform.current)",
             ["no image found in manifest list", "no image found in image index"]
         ),
         (
@@ -32,7 +35,7 @@ enum SkopeoFailure {
             ]
         ),
         (
-            .unreachable, "the registry can't be reached",
+            .unreachable, "the registry is unreachable",
             [
                 "connection refused", "no such host", "no route to host", "i/o timeout",
                 "network is unreachable", "connection reset", "TLS handshake", "broken pipe",
@@ -51,11 +54,11 @@ enum SkopeoFailure {
         let busy = #/(?i)status[a-z :]{0,24}(5\d\d|408|429)\b|too ?many ?requests|HTTP (408|429) /#
         if output.contains(busy) {
             return ImageError(
-                .unreachable, "can't fetch \(subject): the registry is unavailable (\(reason))")
+                .unreachable, "could not pull \(subject): the registry is unavailable (\(reason))")
         }
         if let row = table.first(where: { row in row.words.contains { output.contains($0) } }) {
-            return ImageError(row.code, "can't fetch \(subject): \(row.sentence) (\(reason))")
+            return ImageError(row.code, "could not pull \(subject): \(row.sentence) (\(reason))")
         }
-        return ImageError(.failed, "can't fetch \(subject): \(reason)")
+        return ImageError(.failed, "could not pull \(subject): \(reason)")
     }
 }

@@ -85,6 +85,6 @@ enum TarPath {
     }
 
     private static func leadsOut(_ shown: String) -> ImageError {
-        ImageError(.unsafePath, "the archive has a path that leads out of it: \(shown)")
+        ImageError(.unsafePath, "the archive has a path that points outside it: \(shown)")
     }
 }

@@ -79,7 +79,7 @@ struct TarReader {
     // MARK: Private
 
     private var truncated: ImageError {
-        ImageError(.truncated, "\(stream.subject) ends too early")
+        ImageError(.truncated, "\(stream.subject) is truncated")
     }
 
     private mutating func read(
@@ -127,7 +127,7 @@ struct TarReader {
         }
         guard let header = TarHeader(block) else {
             throw hasBegun
-                ? ImageError(.corrupt, "\(stream.subject) is damaged: a tar header is wrong")
+                ? ImageError(.corrupt, "\(stream.subject) is damaged: invalid tar header")
                 : notATar
         }
         hasBegun = true
@@ -172,7 +172,7 @@ struct TarRecords {
 
     /// `LENGTH KEY=VALUE\n`, one after another; the length counts itself.
     private mutating func takeRecords(_ content: [UInt8], _ subject: String) throws(ImageError) {
-        let damaged = ImageError(.corrupt, "\(subject) is damaged: a pax record is wrong")
+        let damaged = ImageError(.corrupt, "\(subject) is damaged: invalid pax record")
         var rest = content[...]
         while !rest.isEmpty {
             guard let space = rest.firstIndex(of: 0x20), space - rest.startIndex <= 7,
@@ -244,7 +244,7 @@ struct TarHeader {
         guard let user = UInt32(exactly: records.user ?? number(108..<116)),
             let group = UInt32(exactly: records.group ?? number(116..<124)), user != .max,
             group != .max, entry.link.count <= TarPath.sizeBytesMax, !entry.link.contains(0)
-        else { throw ImageError(.corrupt, "\(subject) has a wrong header for \(entry.shown)") }
+        else { throw ImageError(.corrupt, "\(subject) has an invalid header for \(entry.shown)") }
         entry.user = user
         entry.group = group
         entry.mode = UInt32(truncatingIfNeeded: number(100..<108)) & 0o7777
@@ -252,7 +252,8 @@ struct TarHeader {
         entry.seconds = min(max(records.seconds ?? number(136..<148), -bound), bound)
         if entry.kind == .regular {
             guard sizeBytes <= UInt64(Int64.max) / 2 else {
-                throw ImageError(.tooLarge, "\(subject) has an oversized \(entry.shown)")
+                throw ImageError(
+                    .tooLarge, "\(subject) has a file that is too large: \(entry.shown)")
             }
             entry.sizeBytes = sizeBytes
         }
@@ -277,7 +278,7 @@ struct TarHeader {
         case "6": return .pipe
         default:
             throw ImageError(
-                .notAnImage, "\(subject) has members of a kind '\(type)' that is not known")
+                .notAnImage, "\(subject) has an entry of unknown type '\(type)'")
         }
     }
 

@@ -103,6 +103,6 @@ struct TarSparseMap {
     }
 
     private static func damaged(_ stream: ByteStream) -> ImageError {
-        ImageError(.corrupt, "\(stream.subject) is damaged: the map of a sparse file is wrong")
+        ImageError(.corrupt, "\(stream.subject) is damaged: invalid sparse file map")
     }
 }

@@ -48,10 +48,10 @@ package struct UserLookup: Sendable {
         /// The sentence for people.
         package var description: String {
             switch self {
-            case .malformed(let text): "'\(text)' is no user: say USER or USER:GROUP"
-            case .unknownUser(let name): "there is no user '\(name)' in the container's /etc/passwd"
+            case .malformed(let text): "invalid user '\(text)'; use USER or USER:GROUP"
+            case .unknownUser(let name): "user '\(name)' is not in the container's /etc/passwd"
             case .unknownGroup(let name):
-                "there is no group '\(name)' in the container's /etc/group"
+                "group '\(name)' is not in the container's /etc/group"
             }
         }
     }

@@ -107,7 +107,7 @@ final class HostRootfs: @unchecked Sendable {
         for name in ["bin", "sbin", "lib", "lib32", "lib64", "libx32"]
         where Files.exists("\(host)/usr/\(name)") {
             guard symlink("usr/\(name)", "\(path)/\(name)") == 0 else {
-                throw Files.failure("make", "\(path)/\(name)")
+                throw Files.failure("create", "\(path)/\(name)")
             }
         }
     }

@@ -64,7 +64,7 @@ struct LayerFiles {
             guard mkdir(upper + inside, 0o755) == 0 else {
                 if errno == EEXIST, Files.isDirectory(upper + inside) { continue }
                 if errno == EEXIST { return nil }
-                throw Files.failure("make", upper + inside)
+                throw Files.failure("create", upper + inside)
             }
             guard let original else { continue }
             // A rootless node may lack the owner; the directory is root's then.

@@ -138,11 +138,13 @@ struct RootTree {
 
     /// Looks `USER[:GROUP]` up in the tree's own lists; numbers need no entry there.
     func user(_ wanted: String) throws(RunnerError) -> ProcessUser {
-        guard !wanted.isEmpty else { throw RunnerError("the user '' is not USER[:GROUP]") }
+        guard !wanted.isEmpty else {
+            throw RunnerError("the user must not be empty; use USER or USER:GROUP")
+        }
         do {
             return try UserLookup(root: path).find(wanted)
         } catch {
-            throw RunnerError("the user \(wanted): \(error)")
+            throw RunnerError("cannot run as user \(wanted): \(error)")
         }
     }
 }

@@ -84,7 +84,7 @@ struct SettingsCopy {
         }
         let copy = destination + Files.path(path)
         guard symlink(target, copy) == 0 || errno == EEXIST else {
-            throw Files.failure("make", copy)
+            throw Files.failure("create", copy)
         }
         return Files.components(ofLink: target, in: path.dropLast())
     }
