@@ -18,7 +18,7 @@ package final class ContainerRunner: @unchecked Sendable {
     let quota: DiskQuota
     let hostRoot: HostRootfs
     let tasks: TaskPool
-    let meter = UseMeter()
+    let meter = UsageMeter()
     /// Taken while all containers are measured, so that a slow measurement does not pile up.
     let measuring = DispatchSemaphore(value: 1)
     /// The images of this node.
@@ -28,7 +28,7 @@ package final class ContainerRunner: @unchecked Sendable {
     let arming = DispatchQueue(label: "magpie.guard")
     let creates = DispatchSemaphore(value: RunnerConfiguration.createsMax)
     let lock = NSLock()
-    var watcher: Watcher?
+    var watcher: ContainerWatcher?
 
     /// What is known about a container that has not been removed.
     struct Entry {
@@ -47,12 +47,12 @@ package final class ContainerRunner: @unchecked Sendable {
     }
 
     var entries: [ContainerID: Entry] = [:]
-    var calls: [CallKey: RunningCall] = [:]
-    var inputs: [ContainerID: CallPump] = [:]
+    var calls: [CallKey: OpenSession] = [:]
+    var inputs: [ContainerID: SessionPump] = [:]
     /// Numbers are not used again by a later daemon: a runtime that an earlier one called may yet write.
-    var lastCall = UInt64.random(in: 0..<1 << 30)
+    var lastSessionNumber = UInt64.random(in: 0..<1 << 30)
     let logChanges = LogChanges()
-    let keptLogs = KeptLogs()
+    let retainedLogs = RetainedLogs()
     /// The layers that an earlier life has left.
     let trash: Trash
     /// Their removal.
@@ -97,9 +97,9 @@ package final class ContainerRunner: @unchecked Sendable {
         }
         hostRoot = try HostRootfs(directory: "\(configuration.dataDirectory)/host-rootfs")
         tasks = TaskPool(configuration, cgroups: cgroups)
-        let watcher = try Watcher(
+        let watcher = try ContainerWatcher(
             exits: "\(configuration.runDirectory)/exits",
-            handlers: Watcher.Handlers(
+            handlers: ContainerWatcher.Handlers(
                 exitFileAppeared: { [weak self] name in
                     if let id = ContainerID(name) { self?.exited(id) }
                 },

@@ -11,7 +11,7 @@ package enum RunnerDecoders {
         ByteDecoder("Runner.ImageConfiguration", .unwritten) { bytes in
             let image = try ImageConfiguration(bytes)
             _ = try? image.checkPlatform()
-            _ = try? ProcessDefaults(image, ProcessWishes(command: ["x"]))
+            _ = try? ProcessDefaults(image, ProcessOverrides(command: ["x"]))
             return []
         },
         ByteDecoder("Runner.ImageIndex", .unwritten) { bytes in

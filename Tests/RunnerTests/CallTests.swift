@@ -321,7 +321,7 @@ struct CallTests {
                 })
             let program = CallTarget.program(CallProgram(command: ["sleep", "100"]))
             var keys: [CallKey] = []
-            for _ in 0..<ContainerRunner.callsMax {
+            for _ in 0..<ContainerRunner.execSessionsMax {
                 keys.append(try await bench.open(id, program))
             }
             let more = await bench.runner.call(id, bench.newKey(), .open(program))

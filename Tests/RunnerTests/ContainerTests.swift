@@ -389,7 +389,7 @@ struct ContainerTests {
             let neighbour = bench.newID()
             _ = try await bench.finish(neighbour, TaskSpec(command: ["true"]))
             let task = bench.newID().task
-            let ids = (1...(KeptLogs.attemptsMax + 2)).map { number in
+            let ids = (1...(RetainedLogs.attemptsMax + 2)).map { number in
                 let token = FencingToken(generation: 1, index: UInt64(number))
                 return ContainerID(task: task, token: token)
             }
@@ -404,12 +404,12 @@ struct ContainerTests {
                 _ = try await bench.finish(id, TaskSpec(command: ["no-such-program"]))
                 bench.runner.perform(id, .remove)
             }
-            try await expectLogs(of: [neighbour] + ids.dropLast().suffix(KeptLogs.attemptsMax))
+            try await expectLogs(of: [neighbour] + ids.dropLast().suffix(RetainedLogs.attemptsMax))
             bench.runner.shutdown()
             try bench.restart()
             _ = bench.runner.recover()
             _ = try await bench.finish(ids[ids.count - 1], TaskSpec(command: ["no-such-program"]))
-            try await expectLogs(of: [neighbour] + ids.suffix(KeptLogs.attemptsMax))
+            try await expectLogs(of: [neighbour] + ids.suffix(RetainedLogs.attemptsMax))
             // The table may know of the last attempt alone.
             bench.runner.perform(ids[ids.count - 1], .removeLog)
             try await expectLogs(of: [neighbour])

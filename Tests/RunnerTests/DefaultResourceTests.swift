@@ -147,10 +147,10 @@ struct DefaultResourceTests {
     }
 
     @Test func `a rate is the CPU time since the last reading, over a second at least`() {
-        let (meter, start) = (UseMeter(), ContinuousClock.now)
+        let (meter, start) = (UsageMeter(), ContinuousClock.now)
         let id = ContainerID(task: TaskID(Wide128(high: 1, low: 1)), token: .zero)
         func millis(_ cpu: UInt64, at time: Duration) -> UInt32 {
-            let reading = UseMeter.Reading(cpuMicroseconds: cpu * 1_000)
+            let reading = UsageMeter.Reading(cpuMicroseconds: cpu * 1_000)
             return meter.use(of: id, reading, at: start + time).resources.cpuMillis
         }
         meter.begin(id, at: start)

@@ -97,7 +97,7 @@ import Testing
     @Test func `a file past the size bound is left out`() throws {
         for (name, extra) in [("fits", 0), ("large", 1)] {
             try file("/etc/fonts/\(name)")
-            truncate("\(host)/etc/fonts/\(name)", SettingsCopy.fileSizeBytesMax + extra)
+            truncate("\(host)/etc/fonts/\(name)", EtcCopy.fileSizeBytesMax + extra)
         }
         #expect(try text("/etc/fonts/fits") != nil)
         #expect(try text("/etc/fonts/large") == nil)

@@ -46,7 +46,7 @@ import Testing
         var image = ImageConfiguration()
         image.entrypoint = row.entrypoint
         image.command = row.command
-        var task = ProcessWishes(command: row.wantedCommand)
+        var task = ProcessOverrides(command: row.wantedCommand)
         task.entrypoint = row.wantedEntrypoint
         let process = try? ProcessDefaults(image, task)
         #expect(process?.arguments == row.expected)
@@ -55,7 +55,7 @@ import Testing
     @Test func `each setting of the environment stands once, the task's last word`() throws {
         var image = ImageConfiguration()
         image.environment = ["A=1", "PATH=/opt", "B=2", "=odd"]
-        var task = ProcessWishes(command: ["x"])
+        var task = ProcessOverrides(command: ["x"])
         task.environment = ["B=3", "C=4=5", "A", "C=6", "NONE", "EMPTY="]
         let merged = try ProcessDefaults(image, task).environment
         #expect(merged == ["PATH=/opt", "B=3", "C=6", "EMPTY="])
@@ -68,7 +68,7 @@ import Testing
         throws
     {
         var image = ImageConfiguration()
-        var task = ProcessWishes(command: ["x"])
+        var task = ProcessOverrides(command: ["x"])
         let usual = try ProcessDefaults(image, task)
         #expect(usual.workingDirectory == "/" && usual.user.isEmpty && usual.stopSignal == 15)
         image.workingDirectory = "/srv"

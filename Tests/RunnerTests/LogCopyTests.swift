@@ -152,7 +152,7 @@ import Testing
 
     @Test func `copies are those of a task's last attempts, and go with the last`() async throws {
         try await withStore { folder, store in
-            let ids = (1...KeptLogs.attemptsMax + 1).map { container(1, attempt: $0) }
+            let ids = (1...RetainedLogs.attemptsMax + 1).map { container(1, attempt: $0) }
             store.keep(chunk(0, 10), of: container(2))
             for id in ids.dropLast() { store.keep(chunk(0, 10), of: id) }
             #expect(await read(store, ids[0]) != nil)

@@ -10,8 +10,8 @@ import Testing
         UserMap(root: 1_000, list: list, owners: ["maria", "1000"])
     }
 
-    private var given: UserEntrance.Given {
-        UserEntrance.Given(
+    private var given: RootlessSetup.Given {
+        RootlessSetup.Given(
             user: 1_000, group: 1_001, name: "maria", subordinateUsers: "maria:100000:65536\n",
             subordinateGroups: "1000:200000:65536\n", mappers: ["/m/newuidmap", "/m/newgidmap"])
     }
@@ -56,7 +56,7 @@ import Testing
     @Test func `who has subordinate numbers gets them by the mappers`() {
         #expect(given.remedy == nil)
         #expect(
-            UserEntrance.arguments(given) == [
+            RootlessSetup.arguments(given) == [
                 "--mappers", "/m/newuidmap", "/m/newgidmap", "--own-users",
                 "0 1000 1 1 100000 65536", "0 1001 1 1 200000 65536",
             ])
@@ -66,21 +66,21 @@ import Testing
         let alone = ["--own-users", "0 1000 1", "0 1001 1"]
         var poor = given
         poor.mappers = nil
-        #expect(UserEntrance.arguments(poor) == alone)
+        #expect(RootlessSetup.arguments(poor) == alone)
         #expect(poor.remedy?.contains("uidmap") == true)
         poor = given
         poor.subordinateGroups = ""
-        #expect(UserEntrance.arguments(poor) == alone)
+        #expect(RootlessSetup.arguments(poor) == alone)
         #expect(poor.remedy?.contains("usermod --add-subuids") == true)
         poor = given
         poor.name = nil
-        #expect(UserEntrance.arguments(poor) == alone)
+        #expect(RootlessSetup.arguments(poor) == alone)
         #expect(poor.remedy?.contains("/etc/passwd") == true)
     }
 
     @Test func `why there is no namespace is said in words`() {
         func explain(_ output: String, _ path: String = "", _ value: String = "") -> String {
-            UserEntrance.explain(output) { $0 == path ? value : nil }
+            RootlessSetup.explain(output) { $0 == path ? value : nil }
         }
         let denied = "magpie-launch: could not create a user namespace: Operation not permitted\n"
         #expect(explain(denied).hasPrefix("magpie-launch: could not create"))

@@ -97,7 +97,7 @@ struct TaskFilesTests {
     }
 
     @Test func `a value may begin with a combining mark`() throws {
-        var wishes = ProcessWishes(command: ["x"])
+        var wishes = ProcessOverrides(command: ["x"])
         wishes.environment = ["A=1", "A=\u{301}2"]
         let image = try ProcessDefaults(ImageConfiguration(), wishes).environment
         #expect(image.suffix(1) == ["A=\u{301}2"])

@@ -17,7 +17,7 @@ final class HostRootfs: @unchecked Sendable {
     private let host: String
     /// Held while a skeleton is checked or built.
     private let building = NSLock()
-    private var links: SettingsLinks?
+    private var links: EtcLinks?
     private var current: Skeleton?
     private let lock = NSLock()
     /// The skeletons that each container may be using.
@@ -50,7 +50,7 @@ final class HostRootfs: @unchecked Sendable {
         building.lock()
         defer { building.unlock() }
         if links?.isCurrent != true {
-            links = SettingsLinks(host: host)
+            links = EtcLinks(host: host)
             current = nil
         }
         let valid = current.flatMap { $0.sources.areCurrent ? $0 : nil }
@@ -84,8 +84,8 @@ final class HostRootfs: @unchecked Sendable {
         let path = "\(directory)/\(name)"
         do {
             try makeDirectories(in: path)
-            var copy = SettingsCopy(host: host, destination: path)
-            try copy.add(listed: PublicSettings.paths(on: host), linked: linked)
+            var copy = EtcCopy(host: host, destination: path)
+            try copy.add(listed: EtcAllowlist.paths(on: host), linked: linked)
             // Each task gets its own where it has a network; some programs want one regardless.
             try Files.write([], to: "\(path)/etc/resolv.conf")
             chmod("\(path)/etc/resolv.conf", 0o644)

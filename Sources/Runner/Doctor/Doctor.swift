@@ -88,7 +88,7 @@ package enum Doctor {
                     "magpie-guard", "kills containers when the lease expires",
                     "install it next to the daemon", machine),
             ] + [profile(machine)]
-            + (machine.ordinaryUser == nil ? limits(machine) : limitsOfOrdinaryUsers)
+            + (machine.ordinaryUser == nil ? limits(machine) : rootlessLimits)
     }
 
     private static func rights(_ machine: Machine) -> [Finding] {

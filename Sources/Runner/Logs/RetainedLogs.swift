@@ -1,11 +1,11 @@
 import Model
 import Synchronization
 
-/// Whose logs, or copies of logs, are on this node, by task.
+/// The containers whose logs, or copies of logs, are on this node, indexed by task.
 ///
-/// The table tells of the newest attempts of a task alone, so nobody else would ever have the logs of
-/// older ones removed.
-final class KeptLogs: Sendable {
+/// The task table lists only a task's newest attempts, so without this index the logs of older
+/// attempts would never be removed.
+final class RetainedLogs: Sendable {
     /// How many attempts of a task keep their logs here: as many as its record shows
     /// (`TaskRecord.Rows`).
     static let attemptsMax = 16
@@ -21,7 +21,7 @@ final class KeptLogs: Sendable {
             guard !known.contains(id.token) else { return nil }
             known.append(id.token)
             known.sort()
-            let isFull = known.count > KeptLogs.attemptsMax
+            let isFull = known.count > RetainedLogs.attemptsMax
             let oldest = isFull ? known.removeFirst() : nil
             tokens[id.task] = known
             return oldest.map { ContainerID(task: id.task, token: $0) }

@@ -1,6 +1,6 @@
 import Glibc
 
-/// What the disk of a directory still takes in.
+/// The free space on a directory's file system.
 package struct DiskRoom: Sendable {
     /// How much can still be written, in bytes.
     package let sizeBytes: UInt64

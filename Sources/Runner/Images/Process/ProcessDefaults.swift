@@ -1,7 +1,7 @@
 import Model
 
-/// What a task says about its process, where it differs from its image.
-package struct ProcessWishes: Hashable, Sendable {
+/// A task's overrides of its image's process settings.
+package struct ProcessOverrides: Hashable, Sendable {
     /// Takes the entrypoint's place; empty for none; `nil` for the image's own.
     package var entrypoint: [String]?
     /// Takes the place of the image's command; empty when nothing is said.
@@ -15,14 +15,14 @@ package struct ProcessWishes: Hashable, Sendable {
     /// The signal that asks it to end; `nil` when nothing is said.
     package var stopSignal: String?
 
-    /// Makes the wishes of a task that says nothing but its command.
+    /// Makes the overrides of a task that says nothing but its command.
     package init(command: [String] = []) {
         self.command = command
         environment = []
     }
 }
 
-/// The process of a task in an image: the task's wishes, and the image's defaults below them.
+/// The process of a task in an image: the task's overrides, and the image's defaults below them.
 ///
 /// Source: docker's rules. A task's entrypoint drops the image's command too; a task's command leaves
 /// the image's entrypoint alone.
@@ -63,7 +63,7 @@ package struct ProcessDefaults: Hashable, Sendable {
 
     /// Merges what a task says into what its image says.
     package init(
-        _ image: ImageConfiguration, _ task: ProcessWishes
+        _ image: ImageConfiguration, _ task: ProcessOverrides
     ) throws(Failure) {
         arguments = ProcessDefaults.arguments(image, task)
         guard let program = arguments.first, !program.isEmpty else { throw .noCommand }
@@ -82,7 +82,7 @@ package struct ProcessDefaults: Hashable, Sendable {
     }
 
     private static func arguments(
-        _ image: ImageConfiguration, _ task: ProcessWishes
+        _ image: ImageConfiguration, _ task: ProcessOverrides
     ) -> [String] {
         guard let entrypoint = task.entrypoint else {
             return image.entrypoint + (task.command.isEmpty ? image.command : task.command)

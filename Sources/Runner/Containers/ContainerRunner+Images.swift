@@ -69,7 +69,7 @@ extension ContainerRunner {
                     + "this node")
         }
         do {
-            let process = try ProcessDefaults(image, ProcessWishes(spec))
+            let process = try ProcessDefaults(image, ProcessOverrides(spec))
             if spec.options.stopSignal == nil, !image.stopSignal.isEmpty {
                 try Files.write(Array("\(process.stopSignal)".utf8), to: paths.stopSignalFile)
             }
@@ -117,7 +117,7 @@ extension ContainerRunner {
     }
 }
 
-extension ProcessWishes {
+extension ProcessOverrides {
     /// What a spec says about its process.
     init(_ spec: TaskSpec) {
         self.init(command: spec.command)

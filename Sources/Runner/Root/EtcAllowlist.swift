@@ -5,7 +5,7 @@ import Glibc
 ///
 /// A file is shown only if it is listed here or `/usr` links to it, every user of the host can read
 /// it, and neither its name nor its content marks it as a secret.
-enum PublicSettings {
+enum EtcAllowlist {
     /// Settings that programs read by path, as patterns for names in `/etc`.
     private static let patterns = [
         // The C library, shells and the distribution.

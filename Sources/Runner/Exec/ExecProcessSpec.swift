@@ -1,8 +1,8 @@
 import Foundation
 import Model
 
-/// A program as the runtime wants it described: like the task's own, with what the call changes.
-struct ProgramSpecification {
+/// The OCI process description for an exec session: the task's own, with the session's overrides.
+struct ExecProcessSpec {
     /// The runtime's description of a process.
     let json: Data
 

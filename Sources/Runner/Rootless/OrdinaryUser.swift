@@ -2,11 +2,10 @@ import Foundation
 import Glibc
 import Model
 
-/// A node of somebody who is not root: root of a user namespace, and nobody special outside.
+/// The user of a rootless node: root inside a user namespace, unprivileged outside it.
 ///
-/// The whole daemon lives in that namespace, with all that it starts: what makes containers asks for
-/// capabilities, and has them there. A daemon that starts anew enters the namespace in which its
-/// containers are.
+/// The daemon and everything that it starts run in that namespace, where they have the capabilities
+/// needed to create containers. A restarted daemon joins the namespace of its existing containers.
 package struct OrdinaryUser: Hashable, Sendable {
     /// The users that the node has for its tasks; the node's own is 0.
     let users: UserMap
@@ -58,7 +57,7 @@ package struct OrdinaryUser: Hashable, Sendable {
         let launcher = try Programs.own("magpie-launch")
         let run = RunnerConfiguration.ordinaryRunDirectory(for: dataDirectory)
         try Files.makeDirectory(run)
-        let entrance = UserEntrance.arguments()
+        let entrance = RootlessSetup.arguments()
         try probe(launcher, entrance, in: run)
         setenv(variable, "\(geteuid())", 1)
         let words =
@@ -86,7 +85,7 @@ package struct OrdinaryUser: Hashable, Sendable {
         guard result.code != 0 else { return }
         throw RunnerError(
             "cannot run rootless containers on this machine: "
-                + UserEntrance.explain(result.output, Files.text))
+                + RootlessSetup.explain(result.output, Files.text))
     }
 
     /// Where the inode of the namespace stands in which a node's containers are.

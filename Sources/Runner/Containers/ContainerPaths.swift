@@ -57,7 +57,7 @@ struct ContainerPaths: Sendable {
     var runtimeLog: String { "\(bundle)/runtime.log" }
     /// The number of the project that limits the writable layer, if one does.
     var projectFile: String { "\(layer)/project" }
-    /// Says what the program reads, when it reads something: a `TaskInput.Kind`.
+    /// Says what the program reads, when it reads something: a `AttachSession.Kind`.
     var inputMark: String { "\(bundle)/input" }
     /// The number of the signal with which the image asks its program to end, if it names one.
     var stopSignalFile: String { "\(bundle)/stop-signal" }

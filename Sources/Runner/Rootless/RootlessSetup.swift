@@ -1,9 +1,9 @@
 import Foundation
 import Glibc
 
-/// How an ordinary user gets users of his own, and why not.
-enum UserEntrance {
-    /// What the machine gives to an ordinary user.
+/// Prepares the user namespace of a rootless daemon, and explains why that fails.
+enum RootlessSetup {
+    /// The IDs and mapping tools that the machine gives to an unprivileged user.
     struct Given: Equatable, Sendable {
         var user: UInt32
         var group: UInt32

@@ -2,15 +2,15 @@ import Foundation
 import Glibc
 package import Model
 
-/// Calls that go to containers of this node.
+/// Exec and attach sessions with this node's containers.
 extension ContainerRunner {
     /// How many programs of calls run at a time, on all containers together.
-    package static let callsMax = 64
+    package static let execSessionsMax = 64
 
-    /// A call that is under way.
-    struct RunningCall {
+    /// A session that has not been closed.
+    struct OpenSession {
         var container: ContainerID
-        var pump: CallPump
+        var pump: SessionPump
         /// Whether it goes to the task's own input, which goes on without it.
         var isInput = false
     }
@@ -51,21 +51,21 @@ extension ContainerRunner {
     private func open(
         _ id: ContainerID, _ key: CallKey, _ program: CallProgram
     ) -> CallAnswer {
-        let pump: CallPump? = lock.withLock {
+        let pump: SessionPump? = lock.withLock {
             let count = calls.values.count { !$0.isInput }
-            guard calls[key] == nil, count < ContainerRunner.callsMax else { return nil }
-            lastCall += 1
-            let endpoint = ProgramCall(
-                self, ContainerPaths(id, configuration), program, number: lastCall)
-            let pump = CallPump(
+            guard calls[key] == nil, count < ContainerRunner.execSessionsMax else { return nil }
+            lastSessionNumber += 1
+            let endpoint = ExecSession(
+                self, ContainerPaths(id, configuration), program, number: lastSessionNumber)
+            let pump = SessionPump(
                 endpoint, endsWithSilence: true, silenceMax: configuration.callSilenceMax)
-            calls[key] = RunningCall(container: id, pump: pump)
+            calls[key] = OpenSession(container: id, pump: pump)
             return pump
         }
         guard let pump else {
             return .refused(
                 .overloaded,
-                "the task's node has reached its limit of \(ContainerRunner.callsMax) exec "
+                "the task's node has reached its limit of \(ContainerRunner.execSessionsMax) exec "
                     + "sessions; try again when one has ended")
         }
         pump.start { [weak self] in self?.lock.withLock { self?.calls[key] = nil } }
@@ -73,11 +73,11 @@ extension ContainerRunner {
     }
 
     private func openInput(_ id: ContainerID, _ key: CallKey) -> CallAnswer {
-        let pump: CallPump? = lock.withLock {
+        let pump: SessionPump? = lock.withLock {
             guard let pump = inputs[id] else { return nil }
             // Whoever comes last has it: a client that has lost its node comes back by another one.
             calls = calls.filter { !($0.value.isInput && $0.value.container == id) }
-            calls[key] = RunningCall(container: id, pump: pump, isInput: true)
+            calls[key] = OpenSession(container: id, pump: pump, isInput: true)
             return pump
         }
         guard let pump else {
@@ -95,10 +95,10 @@ extension ContainerRunner {
 
     /// Takes hold of the input of a container that has one, before its program asks for some.
     func beginInput(_ paths: ContainerPaths) {
-        guard let kind = Files.text(paths.inputMark).flatMap({ TaskInput.Kind(rawValue: $0) })
+        guard let kind = Files.text(paths.inputMark).flatMap({ AttachSession.Kind(rawValue: $0) })
         else { return }
-        let pump = CallPump(
-            TaskInput(paths, kind), endsWithSilence: false,
+        let pump = SessionPump(
+            AttachSession(paths, kind), endsWithSilence: false,
             silenceMax: configuration.callSilenceMax)
         lock.withLock { inputs[paths.id] = pump }
         pump.start {}
@@ -126,6 +126,6 @@ extension ContainerRunner {
 
     /// Ends programs of calls that an earlier daemon could not end; its clients are gone.
     func endEarlierCalls(in paths: ContainerPaths) {
-        endProcesses(of: paths, where: \.isOfCall)
+        endProcesses(of: paths, where: \.isOfExecSession)
     }
 }

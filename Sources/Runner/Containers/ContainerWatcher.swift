@@ -3,9 +3,8 @@ import Foundation
 import Glibc
 import Model
 
-/// One thread that sleeps until something happens to a container: an exit file appears, a monitor
-/// dies, a log grows.
-final class Watcher: @unchecked Sendable {
+/// One thread that waits for container events: an exit file appears, a monitor dies, a log grows.
+final class ContainerWatcher: @unchecked Sendable {
     /// What the watcher tells, on its own thread.
     struct Handlers: Sendable {
         var exitFileAppeared: @Sendable (String) -> Void

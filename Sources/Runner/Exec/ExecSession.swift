@@ -3,13 +3,13 @@ import Foundation
 import Glibc
 import Model
 
-/// Another program in a running task's container: the far end of `client exec`.
+/// Runs an additional program in a task's container: the node's side of `client exec`.
 ///
-/// The runtime's own process stays this process's child and hands on the exit code. The program gets
-/// a mark in its environment, by which whatever it has started is found and ended with it; a later
-/// daemon finds by it what an earlier one could not end.
-final class ProgramCall: CallEndpoint {
-    /// The setting that marks the processes of calls.
+/// The runtime's process stays a child of the daemon and passes on the exit code. A marker in the
+/// program's environment identifies its descendants, which are killed when it ends. A restarted daemon
+/// uses the marker to find processes that the previous one could not kill.
+final class ExecSession: SessionEndpoint {
+    /// The environment variable that marks the processes of exec sessions.
     static let mark = "MAGPIE_CALL"
     /// How long the runtime may take to start a program.
     private static let startTimeMax: Duration = .seconds(10)
@@ -37,13 +37,13 @@ final class ProgramCall: CallEndpoint {
 
     // MARK: Start
 
-    func open() throws(ContainerFailure) -> CallPump.Ends {
+    func open() throws(ContainerFailure) -> SessionPump.Ends {
         do {
             guard let process = runner.program(of: paths) else {
                 throw RunnerError("the task is no longer running")
             }
-            let specification = try ProgramSpecification(
-                program, in: paths, beside: process, mark: "\(ProgramCall.mark)=\(number)",
+            let specification = try ExecProcessSpec(
+                program, in: paths, beside: process, mark: "\(ExecSession.mark)=\(number)",
                 on: runner.configuration.ordinaryUser)
             try Files.write(Array(specification.json), to: file("json"))
             return try spawn()
@@ -54,8 +54,8 @@ final class ProgramCall: CallEndpoint {
         }
     }
 
-    private func spawn() throws(RunnerError) -> CallPump.Ends {
-        var ends = CallPump.Ends()
+    private func spawn() throws(RunnerError) -> SessionPump.Ends {
+        var ends = SessionPump.Ends()
         var theirs: [Int32] = []
         defer { for descriptor in theirs { Glibc.close(descriptor) } }
         var arguments =
@@ -90,7 +90,7 @@ final class ProgramCall: CallEndpoint {
         }
     }
 
-    private func spawnWithTerminal(_ arguments: [String]) throws(RunnerError) -> CallPump.Ends {
+    private func spawnWithTerminal(_ arguments: [String]) throws(RunnerError) -> SessionPump.Ends {
         // runc hands a terminal over only when it does not wait for the program's end.
         guard !runner.configuration.isRunc else {
             throw RunnerError(
@@ -103,9 +103,9 @@ final class ProgramCall: CallEndpoint {
         let errors = Glibc.open(file("err"), O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
         guard errors >= 0 else { throw Files.failure("write", file("err")) }
         defer { Glibc.close(errors) }
-        var ends = CallPump.Ends()
+        var ends = SessionPump.Ends()
         ends.witness = try spawn(arguments, -1, errors, errors)
-        let limit = Int32(ProgramCall.startTimeMax / .milliseconds(1))
+        let limit = Int32(ExecSession.startTimeMax / .milliseconds(1))
         let terminal = magpie_receive_descriptor(listener, ends.witness, limit)
         // Without one, the runtime is about to end and to say why.
         guard terminal >= 0 else { return ends }
@@ -152,8 +152,8 @@ final class ProgramCall: CallEndpoint {
     func close() {
         if let runtime {
             // Who kills the runtime too early does not learn what it was about to start.
-            let limit = ContinuousClock.now + ProgramCall.startTimeMax
-            while !Files.exists(file("pid")), ProgramCall.isRunning(runtime), limit > .now {
+            let limit = ContinuousClock.now + ExecSession.startTimeMax
+            while !Files.exists(file("pid")), ExecSession.isRunning(runtime), limit > .now {
                 usleep(2_000)
             }
             endProcesses()
@@ -182,9 +182,9 @@ final class ProgramCall: CallEndpoint {
     private func endProcesses() {
         let leader = Files.text(file("pid")).flatMap { pid_t($0) }
         if session == nil, let leader, runner.sandbox(of: paths)?.contains(leader) == true {
-            session = CallProcess(leader)?.session
+            session = ContainerProcess(leader)?.session
         }
-        let mark = "\(ProgramCall.mark)=\(number)"
+        let mark = "\(ExecSession.mark)=\(number)"
         runner.endProcesses(of: paths) { [session] process in
             process.id == leader || process.session == session || process.hasSetting(mark)
         }
@@ -192,7 +192,7 @@ final class ProgramCall: CallEndpoint {
 }
 
 /// A process of a container, as the host sees it.
-struct CallProcess {
+struct ContainerProcess {
     let id: pid_t
     let session: pid_t
     private let isZombie: Bool
@@ -220,10 +220,10 @@ struct CallProcess {
     /// Whether it shows no environment: as one does that has none, or is just being replaced.
     var isNameless: Bool { Files.read("/proc/\(id)/environ")?.isEmpty == true }
 
-    /// Whether it belongs to a call of whatever number.
-    var isOfCall: Bool {
+    /// Whether it belongs to any exec session.
+    var isOfExecSession: Bool {
         let settings = Files.read("/proc/\(id)/environ")?.split(separator: 0) ?? []
-        return settings.contains { $0.starts(with: "\(ProgramCall.mark)=".utf8) }
+        return settings.contains { $0.starts(with: "\(ExecSession.mark)=".utf8) }
     }
 }
 
@@ -234,9 +234,9 @@ extension ContainerRunner {
     private static let namelessRoundsMax = 25
 
     /// Ends those processes of a container of which this is true, until there are none.
-    func endProcesses(of paths: ContainerPaths, where isMeant: (CallProcess) -> Bool) {
+    func endProcesses(of paths: ContainerPaths, where isMeant: (ContainerProcess) -> Bool) {
         for round in 0..<ContainerRunner.endRoundsMax {
-            let living = processes(of: paths).compactMap { CallProcess($0) }.filter(\.isAlive)
+            let living = processes(of: paths).compactMap { ContainerProcess($0) }.filter(\.isAlive)
             let found = living.filter(isMeant)
             let mayBeMissed =
                 round < ContainerRunner.namelessRoundsMax && living.contains(where: \.isNameless)

@@ -64,7 +64,7 @@ extension ContainerRunner {
         watcher?.watch(id, log: paths.log, monitor: monitor)
         endEarlierCalls(in: paths)
         // A stream has ended for its program when the earlier daemon let go of it.
-        if Files.text(paths.inputMark) == TaskInput.Kind.terminal.rawValue { beginInput(paths) }
+        if Files.text(paths.inputMark) == AttachSession.Kind.terminal.rawValue { beginInput(paths) }
         // It may have ended between the look at the exit file and the watch.
         if Files.exists(paths.exitFile) { exited(id) }
         return AdoptedContainer(

@@ -1,17 +1,17 @@
 import Glibc
 
-/// What a machine gives to somebody who is not root.
+/// Checks for a rootless node.
 extension Doctor {
-    /// What was found about an ordinary user.
+    /// What an unprivileged user can do on this machine.
     package struct UserRights: Equatable, Sendable {
-        /// Why he can't make containers; `nil` when he can.
+        /// Why the user cannot create containers; `nil` when nothing prevents it.
         package var obstacle: String?
-        /// How many users his tasks can have.
+        /// How many UIDs are available to tasks.
         package var userCount: UInt64
         /// What is to be done so that tasks can have other users than root; `nil` when they can.
         package var remedy: String?
-        /// Who is to linger so that systemd does not end his processes when he logs out; `nil` when
-        /// nothing does that.
+        /// The user who needs lingering, or systemd kills their processes at logout; `nil` when
+        /// that cannot happen.
         package var mustLinger: String?
     }
 
@@ -20,7 +20,7 @@ extension Doctor {
     /// What exists of the path is tried out.
     static func ordinaryUser(_ directory: String) -> UserRights? {
         guard geteuid() != 0 else { return nil }
-        let given = UserEntrance.given()
+        let given = RootlessSetup.given()
         var found = UserRights(
             obstacle: nil, userCount: given.maps.users.count, remedy: given.remedy)
         do {
@@ -30,7 +30,7 @@ extension Doctor {
             let place = String(
                 decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
             defer { Files.remove(place) }
-            try OrdinaryUser.probe(launcher, UserEntrance.arguments(given), in: place)
+            try OrdinaryUser.probe(launcher, RootlessSetup.arguments(given), in: place)
         } catch {
             found.obstacle = "\(error)"
         }
@@ -52,7 +52,7 @@ extension Doctor {
         return directory
     }
 
-    /// What is to be said to an ordinary user.
+    /// The findings for a rootless node.
     static func examine(_ user: UserRights) -> [Finding] {
         var findings = [
             user.obstacle.map { Finding(subject: "rights", level: .error, message: $0) }
@@ -82,8 +82,8 @@ extension Doctor {
         return findings
     }
 
-    /// Which limits there are not where an ordinary user runs the node.
-    static let limitsOfOrdinaryUsers = [
+    /// The limits that a rootless node cannot enforce.
+    static let rootlessLimits = [
         Finding(
             subject: "limits", level: .warning,
             message:

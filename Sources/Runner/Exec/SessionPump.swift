@@ -4,12 +4,12 @@ import Foundation
 import Glibc
 import Model
 
-/// What is at the other end of a call, on the task's side.
+/// The task's side of an exec or attach session.
 ///
-/// All of it happens on the pump's thread.
-protocol CallEndpoint: AnyObject {
+/// Every method runs on the pump's thread.
+protocol SessionEndpoint: AnyObject {
     /// Makes the other end, and says by which descriptors it is reached; the pump closes them.
-    func open() throws(ContainerFailure) -> CallPump.Ends
+    func open() throws(ContainerFailure) -> SessionPump.Ends
     /// The program has ended: how.
     func ended() -> CallEnd
     /// Nobody listens any more: what belongs to the call alone is to end.
@@ -18,11 +18,11 @@ protocol CallEndpoint: AnyObject {
     func resize(_ size: TerminalSize)
 }
 
-/// Moves bytes between a call's client and its program: a thread that sleeps until some can be moved.
+/// Copies bytes between a session's client and its program, on a thread that sleeps until it can.
 ///
-/// Each side waits for the other: what the client has not fetched stays in the program's pipe, and
-/// what the program has not read stays with the client.
-final class CallPump: @unchecked Sendable {
+/// Both directions have backpressure: output that the client has not fetched stays in the program's
+/// pipe, and input that the program has not read stays with the client.
+final class SessionPump: @unchecked Sendable {
     typealias Answer = @Sendable (CallAnswer) -> Void
 
     /// The descriptors at the program's side; -1 for one that is not there.
@@ -57,7 +57,7 @@ final class CallPump: @unchecked Sendable {
     /// How much is written at once: no more than the monitor takes in a packet.
     private static let packetSizeBytesMax = 8 << 10
 
-    private let endpoint: any CallEndpoint
+    private let endpoint: any SessionEndpoint
     /// Whether the call ends when nobody asks; else its input does.
     private let endsWithSilence: Bool
     private let silenceMax: Duration
@@ -80,7 +80,7 @@ final class CallPump: @unchecked Sendable {
     private var pendingEnd: CallEnd?
     private var drainUntil: ContinuousClock.Instant?
 
-    init(_ endpoint: any CallEndpoint, endsWithSilence: Bool, silenceMax: Duration) {
+    init(_ endpoint: any SessionEndpoint, endsWithSilence: Bool, silenceMax: Duration) {
         self.endpoint = endpoint
         self.silenceMax = silenceMax
         self.endsWithSilence = endsWithSilence
@@ -132,12 +132,12 @@ final class CallPump: @unchecked Sendable {
 
     /// What every command is answered once nothing can come of it.
     private var refusal: CallAnswer? {
-        if isGone || wake < 0 { return CallPump.gone }
-        return input.isAbandoned ? CallPump.abandoned : nil
+        if isGone || wake < 0 { return SessionPump.gone }
+        return input.isAbandoned ? SessionPump.abandoned : nil
     }
 
     /// Waits until nothing is left, for a bounded time.
-    func waitForEnd() { _ = over.wait(timeout: .now() + CallPump.endSecondsMax) }
+    func waitForEnd() { _ = over.wait(timeout: .now() + SessionPump.endSecondsMax) }
 
     private static let endSecondsMax = 15.0
 
@@ -231,7 +231,7 @@ final class CallPump: @unchecked Sendable {
             isGone = true
             let waiting = [reader, writer].compactMap { $0 }
             (reader, writer) = (nil, nil)
-            return waiting.map { entry in { entry.answer(CallPump.gone) } }
+            return waiting.map { entry in { entry.answer(SessionPump.gone) } }
         }
         for step in left { step() }
     }
@@ -297,7 +297,7 @@ final class CallPump: @unchecked Sendable {
         Glibc.close(ends.witness)
         ends.witness = -1
         pendingEnd = endpoint.ended()
-        drainUntil = .now + CallPump.drainTimeMax
+        drainUntil = .now + SessionPump.drainTimeMax
         dropInput()
     }
 
@@ -315,7 +315,7 @@ final class CallPump: @unchecked Sendable {
     }
 
     private func passInput() {
-        let part = lock.withLock { Array(input.waiting.prefix(CallPump.packetSizeBytesMax)) }
+        let part = lock.withLock { Array(input.waiting.prefix(SessionPump.packetSizeBytesMax)) }
         var count = part.count
         if ends.input >= 0 {
             count = Glibc.write(ends.input, part, part.count)

@@ -4,7 +4,7 @@ import Glibc
 /// Copies the public part of the host's `/etc` into a skeleton.
 ///
 /// A copy, not a mount: root in a task could read any secret that is later put below a mount.
-struct SettingsCopy {
+struct EtcCopy {
     /// Everything that was looked at; when one of these changes, the copy is outdated.
     private(set) var sources = FileStamps()
     private let host: String
@@ -53,7 +53,7 @@ struct SettingsCopy {
 
     /// Walks down to a path, copying the directories and links on the way.
     private mutating func follow(_ path: [String], links: Int) throws(RunnerError) {
-        guard path.count > 1, path[0] == "etc", links < SettingsCopy.linksMax, !done.contains(path)
+        guard path.count > 1, path[0] == "etc", links < EtcCopy.linksMax, !done.contains(path)
         else { return }
         for depth in 2..<path.count {
             let parent = Array(path[..<depth])
@@ -66,7 +66,7 @@ struct SettingsCopy {
     }
 
     private mutating func copy(_ path: [String], links: Int) throws(RunnerError) {
-        guard done.count < SettingsCopy.entriesMax, done.insert(path).inserted else { return }
+        guard done.count < EtcCopy.entriesMax, done.insert(path).inserted else { return }
         let source = host + Files.path(path)
         if let target = try copyLink(path) {
             try follow(target, links: links + 1)
@@ -110,10 +110,10 @@ struct SettingsCopy {
         defer { close(file) }
         var status = stat()
         guard fstat(file, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
-            status.st_mode & 0o004 != 0, status.st_size <= SettingsCopy.fileSizeBytesMax,
-            sizeBytes + status.st_size <= SettingsCopy.sizeBytesMax,
+            status.st_mode & 0o004 != 0, status.st_size <= EtcCopy.fileSizeBytesMax,
+            sizeBytes + status.st_size <= EtcCopy.sizeBytesMax,
             let content = Files.read(from: file, offset: 0, limit: status.st_size),
-            !PublicSettings.holdsPrivateKey(Data(content))
+            !EtcAllowlist.holdsPrivateKey(Data(content))
         else { return }
         sizeBytes += content.count
         let copy = destination + Files.path(path)
@@ -122,6 +122,6 @@ struct SettingsCopy {
     }
 
     private func isHidden(_ path: [String]) -> Bool {
-        PublicSettings.isHidden(name: path.last ?? "")
+        EtcAllowlist.isHidden(name: path.last ?? "")
     }
 }

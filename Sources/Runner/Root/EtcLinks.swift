@@ -3,7 +3,7 @@ import Glibc
 /// The paths in `/etc` that symbolic links in the host's `/usr` point to.
 ///
 /// Distributions move a program's settings to `/etc` and leave a link, without which it fails.
-struct SettingsLinks {
+struct EtcLinks {
     /// The paths, sorted.
     private(set) var targets: [String] = []
     private let host: String
@@ -31,7 +31,7 @@ struct SettingsLinks {
     init(host: String) {
         self.host = host
         settingsNames = Files.names(in: "\(host)/etc")
-        for path in SettingsLinks.signs { installed.add(host + path) }
+        for path in EtcLinks.signs { installed.add(host + path) }
         search(["usr"])
         targets = Set(targets).sorted()
     }
@@ -42,7 +42,7 @@ struct SettingsLinks {
     private mutating func search(_ directory: [String]) {
         directoryCount += 1
         let path = host + Files.path(directory)
-        guard directoryCount <= SettingsLinks.directoriesMax, let handle = opendir(path) else {
+        guard directoryCount <= EtcLinks.directoriesMax, let handle = opendir(path) else {
             return
         }
         defer { closedir(handle) }
@@ -55,8 +55,8 @@ struct SettingsLinks {
             if kind != DT_DIR, let link = Files.linkTarget("\(path)/\(name)") {
                 let target = Files.components(ofLink: link, in: directory)
                 if target.count > 1, target[0] == "etc" { targets.append(Files.path(target)) }
-            } else if name != ".", name != "..", directory.count < SettingsLinks.depthMax,
-                !SettingsLinks.skipped.contains(name)
+            } else if name != ".", name != "..", directory.count < EtcLinks.depthMax,
+                !EtcLinks.skipped.contains(name)
             {
                 search(directory + [name])
             }

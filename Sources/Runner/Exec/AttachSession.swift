@@ -3,10 +3,10 @@ import CShims
 import Foundation
 import Model
 
-/// The far end of a task's own input: the monitor's socket.
+/// Sends a client's input to a task's main program, through conmon's attach socket.
 ///
-/// A task's output is in its log, so that it can be read again; input is passed on once.
-final class TaskInput: CallEndpoint {
+/// Output comes from the task's log, where it can be read again. Input is delivered once.
+final class AttachSession: SessionEndpoint {
     /// What a task's program reads.
     enum Kind: String {
         /// What its client sends, up to its end.
@@ -23,7 +23,7 @@ final class TaskInput: CallEndpoint {
         self.kind = kind
     }
 
-    func open() throws(ContainerFailure) -> CallPump.Ends {
+    func open() throws(ContainerFailure) -> SessionPump.Ends {
         // The path itself may be longer than the address of a socket.
         let directory = Glibc.open(paths.bundle, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         defer { if directory >= 0 { Glibc.close(directory) } }
@@ -34,7 +34,7 @@ final class TaskInput: CallEndpoint {
                 message:
                     "could not connect to the task's input: \(String(cString: strerror(errno)))")
         }
-        var ends = CallPump.Ends()
+        var ends = SessionPump.Ends()
         ends.input = socket
         ends.inputKind = kind == .stream ? .packets : .terminal
         ends.outputs = [(socket, nil)]

@@ -107,7 +107,7 @@ extension ContainerRunner {
                 try Files.write(Array("\(project)".utf8), to: paths.projectFile)
             }
             if spec.options.terminal != nil || spec.options.hasInput {
-                let kind: TaskInput.Kind = spec.options.terminal != nil ? .terminal : .stream
+                let kind: AttachSession.Kind = spec.options.terminal != nil ? .terminal : .stream
                 try Files.write(Array(kind.rawValue.utf8), to: paths.inputMark)
             }
             for directory in ["upper", "work"] {

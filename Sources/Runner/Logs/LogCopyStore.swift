@@ -14,7 +14,7 @@ package final class LogCopyStore: @unchecked Sendable {
     private let sizeBytesMax: Int
     private let queue = DispatchQueue(label: "magpie.log-copies")
     private var copies: [ContainerID: Copy] = [:]
-    private let kept = KeptLogs()
+    private let kept = RetainedLogs()
     /// How much room all copies take.
     private var sizeBytes = 0
     private var lastUse: UInt64 = 0

@@ -3,7 +3,7 @@ import Glibc
 package import Model
 
 /// Turns the running containers' CPU counters into rates.
-final class UseMeter: @unchecked Sendable {
+final class UsageMeter: @unchecked Sendable {
     /// A container's counters at one moment.
     struct Reading {
         var cpuMicroseconds: UInt64 = 0
@@ -32,7 +32,7 @@ final class UseMeter: @unchecked Sendable {
         let cpu = reading.cpuMicroseconds
         let before = lock.withLock { previous.updateValue((now, cpu), forKey: container) }
         let millis = before.map { before in
-            let window = max(now - before.time, UseMeter.windowMin) / .milliseconds(1)
+            let window = max(now - before.time, UsageMeter.windowMin) / .milliseconds(1)
             return UInt32(clamping: (cpu - min(cpu, before.cpu)) / UInt64(window))
         }
         return MeasuredUse(
@@ -58,17 +58,17 @@ extension ContainerRunner {
         }
     }
 
-    private func reading(of paths: ContainerPaths) -> UseMeter.Reading {
+    private func reading(of paths: ContainerPaths) -> UsageMeter.Reading {
         let group = paths.group
-        return UseMeter.Reading(
+        return UsageMeter.Reading(
             cpuMicroseconds: cgroups.cpuMicroseconds(of: group) ?? 0,
             memoryBytes: cgroups.workingMemory(of: group) ?? 0)
     }
 
     /// Without cgroups: one pass over all processes, summed by PID namespace.
-    private func readingsByProcess(_ containers: [ContainerPaths]) -> [UseMeter.Reading] {
+    private func readingsByProcess(_ containers: [ContainerPaths]) -> [UsageMeter.Reading] {
         let namespaces = containers.map { recordedSandbox(of: $0)?.namespace ?? 0 }
-        var sums = Dictionary(namespaces.map { ($0, UseMeter.Reading()) }) { first, _ in first }
+        var sums = Dictionary(namespaces.map { ($0, UsageMeter.Reading()) }) { first, _ in first }
         let page = UInt64(sysconf(Int32(_SC_PAGESIZE)))
         for process in Files.names(in: "/proc").compactMap({ pid_t($0) }) {
             var status = stat()
@@ -82,6 +82,6 @@ extension ContainerRunner {
             if pages.count > 2 { sum.memoryBytes &+= (pages[1] - min(pages[1], pages[2])) * page }
             sums[UInt64(status.st_ino)] = sum
         }
-        return namespaces.map { sums[$0] ?? UseMeter.Reading() }
+        return namespaces.map { sums[$0] ?? UsageMeter.Reading() }
     }
 }

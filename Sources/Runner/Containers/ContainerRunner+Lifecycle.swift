@@ -247,11 +247,11 @@ extension ContainerRunner {
 
     /// Takes note of a log, and has one removed that is too many.
     func keepLog(_ id: ContainerID) {
-        if let oldest = keptLogs.add(id) { perform(oldest, .removeLog) }
+        if let oldest = retainedLogs.add(id) { perform(oldest, .removeLog) }
     }
 
     func removeLog(_ id: ContainerID) {
-        for earlier in keptLogs.remove(upTo: id) { perform(earlier, .removeLog) }
+        for earlier in retainedLogs.remove(upTo: id) { perform(earlier, .removeLog) }
         Files.remove(ContainerPaths(id, configuration).log)
         if entry(id)?.isCreated == false { forget(id) }
         logChanges.forget(id)
