@@ -27,7 +27,8 @@ extension ContainerRunner {
             // Several looks are one excerpt, as long as nothing is missing between them.
             if let begin, chunk.begin == start.fallback { chunk.begin = begin }
             begin = chunk.begin
-            if !chunk.entries.isEmpty || chunk.isEnd || clock.now >= end { return chunk }
+            let isWaitOver = clock.now >= end || Task.isCancelled
+            if !chunk.entries.isEmpty || chunk.isEnd || isWaitOver { return chunk }
             // What was counted from the end is settled by the first look.
             if case .newest = start {
                 start = .newest(after: chunk.next)

@@ -56,7 +56,8 @@ final class LogChanges: Sendable {
             group.addTask { [self] in
                 await withCheckedContinuation { continuation in
                     let waits = lock.withLock {
-                        guard state.counts[id] ?? 0 == seen else { return false }
+                        // The time may be up before this task runs; nothing would wake it then.
+                        guard state.counts[id] ?? 0 == seen, !Task.isCancelled else { return false }
                         state.waiters[id, default: [:]][number] = continuation
                         return true
                     }
