@@ -4,7 +4,8 @@ import Testing
 /// Work goes on while daemons die and return.
 @Suite(
     .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"))
+    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct ChurnTests {
     static let taskCount = 200
 

@@ -16,6 +16,7 @@ struct CloneTests {
             let copy = try await copy(of: original, in: cluster)
             async let end = run(copy, as: original.name)
             repeat {
+                try Task.checkCancellation()
                 for node in cluster.nodes {
                     let states = try await cluster.members(seenBy: node).map(\.state)
                     #expect(states == ["alive", "alive", "alive"])

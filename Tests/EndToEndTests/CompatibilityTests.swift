@@ -8,7 +8,7 @@ import Testing
     .serialized,
     .enabled(
         if: FileManager.default.isExecutableFile(atPath: "/usr/bin/jq"),
-        "the compatibility tests need jq"))
+        "the compatibility tests need jq"), .timeLimit(.minutes(10)))
 struct CompatibilityTests {
     #if arch(x86_64)
         private static let canRunNodes = TestCluster.canRunContainers

@@ -7,7 +7,8 @@ import Testing
 /// Disks that are full, and files that are not what was written.
 @Suite(
     .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"))
+    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .timeLimit(.minutes(10)))
 struct DiskTests {
     @Test func `a full disk refuses submissions, says so, harms no task, and works again`()
         async throws
@@ -101,7 +102,7 @@ final class MountPoint: @unchecked Sendable {
 
     /// Writes until nothing fits any more.
     func fill() throws {
-        guard let path else { return }
+        let path = try #require(path)
         let file = open("\(path)/filler", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
         defer { close(file) }
         for size in [1 << 20, 4_096, 1] {
@@ -111,7 +112,7 @@ final class MountPoint: @unchecked Sendable {
     }
 
     func empty() throws {
-        guard let path else { return }
+        let path = try #require(path)
         unlink("\(path)/filler")
     }
 

@@ -5,7 +5,8 @@ import Testing
 /// A task that is run again elsewhere does not run any more where it was, whatever happened there.
 @Suite(
     .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"))
+    .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
+    .timeLimit(.minutes(10)))
 struct FencingTests {
     /// What becomes of the node that runs the task.
     enum Blow: CaseIterable {

@@ -6,7 +6,8 @@ import Testing
 /// Needs root; elsewhere it is skipped, and says so.
 @Suite(
     .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"))
+    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct MainJobTests {
     @Test func `a command runs once, and its streams and exit code come back`() async throws {
         try await TestCluster.run(of: 3) { cluster in

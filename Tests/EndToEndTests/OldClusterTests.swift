@@ -6,7 +6,9 @@ import NodeIO
 import Testing
 
 /// Real daemons with a long past: views of many frames, and many rows.
-@Suite(.enabled(if: TestCluster.canRunContainers, "containers in these tests need root"))
+@Suite(
+    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct OldClusterTests {
     private let visitorCount = 10_000
 

@@ -4,7 +4,8 @@ import Testing
 /// When tasks are run again, what is kept of that, and what a cut-off node says.
 @Suite(
     .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"))
+    .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
+    .timeLimit(.minutes(10)))
 struct PolicyTests {
     private struct Status: Decodable {
         let state: String

@@ -101,7 +101,8 @@ struct TestCluster: Sendable {
 
     private func remove(_ cleanUp: () -> Void) async throws {
         for node in nodes { await node.stop() }
-        for node in nodes { try await node.purge() }
+        // In a task of its own, so that a test that ran out of time leaves no containers behind.
+        for node in nodes { try await Task { try await node.purge() }.value }
         cleanUp()
         let groups = nodes.map { node in
             let run = RunnerConfiguration.runDirectory(for: node.dataDirectory.path)

@@ -98,7 +98,7 @@ actor TestNode {
     /// Waits until the daemon has ended by itself.
     func waitForEnd() async {
         guard let process else { return }
-        _ = try? await process.run.value
+        _ = await TestNode.exitCode(of: process.run)
         self.process = nil
     }
 
@@ -108,9 +108,18 @@ actor TestNode {
         Glibc.kill(process.id, signal)
         // A daemon that a failed test left standing still hears nothing else.
         Glibc.kill(process.id, SIGCONT)
-        let code = try? await process.run.value
+        let code = await TestNode.exitCode(of: process.run)
         self.process = nil
         return code
+    }
+
+    /// Waits for a daemon to exit; it is killed when the test is canceled, as by its time limit.
+    private static func exitCode(of run: Task<Int32, any Error>) async -> Int32? {
+        await withTaskCancellationHandler {
+            try? await run.value
+        } onCancel: {
+            run.cancel()
+        }
     }
 
     /// Removes every container that the ended daemon left behind.

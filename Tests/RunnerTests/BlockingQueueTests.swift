@@ -4,26 +4,29 @@ import Testing
 
 @testable import Runner
 
-@Suite struct BlockingQueueTests {
+@Suite(.timeLimit(.minutes(10))) struct BlockingQueueTests {
     private final class Claim: Sendable {}
 
-    @Test func `what a body held is free again when its result is there`() async {
+    @Test func `what a body held is free again when its result is there`() async throws {
         let queue = BlockingQueue(width: 2)
-        var countKept = 0
-        // One in a hundred was still held when the closure lived as long as its thread pleased.
-        for _ in 0..<10_000 {
-            weak var held: Claim?
-            do {
-                let claim = Claim()
-                held = claim
-                await queue.run { withExtendedLifetime(claim) {} }
+        let countKept = try await awaitUncancelable {
+            var countKept = 0
+            // One in a hundred was still held when the closure lived as long as its thread pleased.
+            for _ in 0..<10_000 {
+                weak var held: Claim?
+                do {
+                    let claim = Claim()
+                    held = claim
+                    await queue.run { withExtendedLifetime(claim) {} }
+                }
+                if held != nil { countKept += 1 }
             }
-            if held != nil { countKept += 1 }
+            return countKept
         }
         #expect(countKept == 0)
     }
 
-    @Test func `no more than its width runs at a time, and all of it runs`() {
+    @Test func `no more than its width runs at a time, and all of it runs`() async throws {
         let queue = BlockingQueue(width: 3)
         let (began, gate) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
         let counts = Mutex((running: 0, most: 0, done: 0))
@@ -35,9 +38,11 @@ import Testing
                 counts.withLock { $0 = ($0.running - 1, $0.most, $0.done + 1) }
             }
         }
-        for _ in 0..<3 { began.wait() }
-        for _ in 0..<20 { gate.signal() }
-        queue.waitUntilEmpty()
+        try await awaitBlocking {
+            for _ in 0..<3 { began.wait() }
+            for _ in 0..<20 { gate.signal() }
+            queue.waitUntilEmpty()
+        }
         #expect(counts.withLock { [$0.most, $0.done] } == [3, 20])
     }
 }

@@ -10,9 +10,8 @@ extension ContainerRunner {
     var callCount: Int { lock.withLock { calls.count } }
 
     func call(_ id: ContainerID, _ key: CallKey, _ command: CallCommand) async -> CallAnswer {
-        await withCheckedContinuation { continuation in
-            call(id, key, command) { continuation.resume(returning: $0) }
-        }
+        await awaitCallback { done in call(id, key, command) { done($0) } }
+            ?? .refused(.gone, "the test was canceled")
     }
 }
 

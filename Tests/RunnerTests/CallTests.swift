@@ -7,7 +7,9 @@ import Testing
 @testable import Runner
 
 /// Programs that clients start in running tasks, and what they type.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct CallTests {
     /// A task that runs until it is ended.
     private static func sleeper(_ settings: (inout TaskSpec) -> Void = { _ in }) -> TaskSpec {

@@ -6,7 +6,9 @@ import Testing
 @testable import Runner
 
 /// Tasks that name no limits, on real cgroups of either version.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct DefaultResourceTests {
     private static let capacity = Resources(cpuMillis: 1_000, memoryBytes: 400 << 20)
 
@@ -39,9 +41,7 @@ struct DefaultResourceTests {
     }
 
     private func measure(_ bench: RunnerBench) async -> [MeasuredUse] {
-        await withCheckedContinuation { continuation in
-            bench.runner.measureAll { continuation.resume(returning: $0) }
-        }
+        await awaitCallback { done in bench.runner.measureAll { done($0) } } ?? []
     }
 
     @Test func `what is not named is bounded by the node alone`() async throws {

@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// When a disk is as good as full.
-@Suite struct DiskRoomTests {
+@Suite(.timeLimit(.minutes(10))) struct DiskRoomTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let name: String
         var sizeBytes = DiskRoom.sizeBytesMin

@@ -6,7 +6,9 @@ import Testing
 @testable import Runner
 
 /// What goes wrong is said for what it is, harms nobody else, and leaves nothing behind.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(20)))
 struct FaultTests {
     struct BadProgram: CustomTestStringConvertible, Sendable {
         let name: String

@@ -7,7 +7,9 @@ import Testing
 @testable import Runner
 
 /// What ends containers when nobody else does; needs root, and says so where it is skipped.
-@Suite(.serialized, .enabled(if: getuid() == 0, "needs root: containers are really run"))
+@Suite(
+    .serialized, .enabled(if: getuid() == 0, "needs root: containers are really run"),
+    .timeLimit(.minutes(10)))
 struct GuardTests {
     @Test func `a lease that is not renewed ends its containers`()
         async throws
@@ -321,8 +323,9 @@ struct GuardTests {
     @Test func `what an earlier daemon was about to start nobody starts later`() async throws {
         try await RunnerBench.run { bench in
             let runner = bench.runner
-            // runc lets a program go in another way.
-            guard !runner.configuration.isRunc else { return }
+            if runner.configuration.isRunc {
+                try Test.cancel("needs crun: runc releases a created program in another way")
+            }
             let id = bench.newID()
             try await bench.create(id, TaskSpec(command: ["sh", "-c", "echo once; sleep 1000"]))
             try Files.write([], to: bench.paths(id).startedMark)

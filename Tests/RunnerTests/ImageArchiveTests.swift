@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// What becomes of tar archives that strangers made.
-@Suite struct ImageArchiveTests {
+@Suite(.timeLimit(.minutes(10))) struct ImageArchiveTests {
     /// Unpacks layers into a fresh directory; its path stays valid as long as the folder.
     private func unpack(
         _ layers: [[UInt8]], limits: ImageLimits = ImageLimits()

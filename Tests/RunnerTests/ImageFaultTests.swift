@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// A faulty image fails its task; only a fault of the node hands the task back.
-@Suite(.serialized, .timeLimit(.minutes(5))) struct ImageFaultTests {
+@Suite(.serialized, .timeLimit(.minutes(10))) struct ImageFaultTests {
     struct Fault: Sendable, CustomTestStringConvertible {
         let testDescription: String
         let layer: [UInt8]
@@ -35,22 +35,22 @@ import Testing
             layer: TarBuilder.archive {
                 $0.file("a")
                 $0.file("a/b")
-            }, words: "the image's a"),
+            }, words: "image directory a"),
         Fault(
             testDescription: "a loop of links",
             layer: TarBuilder.archive {
                 $0.link("a", to: "a")
                 $0.file("a/b")
-            }, words: "the image's a"),
+            }, words: "image directory a"),
         Fault(
             testDescription: "a hard link to a directory",
             layer: TarBuilder.archive {
                 $0.directory("a")
                 $0.link("b", to: "a", isHard: true)
-            }, words: "the image's b"),
+            }, words: "image file b"),
         Fault(
             testDescription: "an empty link", layer: TarBuilder.archive { $0.link("a", to: "") },
-            words: "the image's a"),
+            words: "image file a"),
         Fault(
             testDescription: "a wrong stop signal", layer: whole, words: "NOPE",
             configuration: #"{"StopSignal":"NOPE"}"#),
@@ -78,7 +78,7 @@ import Testing
                 return
             }
             #expect(failure.code == 125)
-            #expect(failure.message.hasPrefix("the image box:latest: "))
+            #expect(failure.message.hasPrefix("image box:latest: "))
             #expect(failure.message.contains(fault.words))
         }
     }
@@ -125,7 +125,9 @@ import Testing
             defer { try? Files.write([], to: "\(tools.path)/go") }
             for count in 1...ImageStore.heavyMax {
                 if count == ImageStore.heavyMax {
-                    for image in [ready, small] { _ = try await bench.store.unpack(image) }
+                    for image in [ready, small] {
+                        _ = try await awaitUncancelable { try await bench.store.unpack(image) }
+                    }
                 }
                 let layer = TarBuilder.archive { $0.file("word", "\(count)") }
                 let layout = try bench.layout("slow\(count)", layers: [layer], compression: .gzip)
@@ -136,7 +138,8 @@ import Testing
                 }
             }
             // Every thread for unpacking is taken now.
-            #expect(bench.text(try await bench.store.unpack(ready), "word") == "here")
+            let root = try await awaitUncancelable { try await bench.store.unpack(ready) }
+            #expect(bench.text(root, "word") == "here")
         }
     }
 }

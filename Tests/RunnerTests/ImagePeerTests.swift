@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// An image goes from one node's store to another's.
-@Suite struct ImagePeerTests {
+@Suite(.timeLimit(.minutes(10))) struct ImagePeerTests {
     static let layer = TarBuilder.archive {
         $0.file("tool", String(repeating: "x", count: 100_000))
     }
@@ -19,8 +19,9 @@ import Testing
         for blob in try await taker.missingBlobs(of: image) {
             let writer = try await taker.writer(for: blob.digest, of: image)
             while writer.offset < blob.sizeBytes {
-                try await writer.append(
-                    giver.read(blob.digest, offset: writer.offset, count: piece))
+                let offset = writer.offset
+                try await writer.append(giver.read(blob.digest, offset: offset, count: piece))
+                try #require(writer.offset > offset, "the transfer does not advance")
             }
             try await writer.finish()
         }

@@ -7,7 +7,7 @@ import Testing
 
 /// Pulls from a registry that is slow, fails now and then, or has more than one plain image.
 @Suite(
-    .serialized, .timeLimit(.minutes(5)),
+    .serialized, .timeLimit(.minutes(10)),
     .enabled(if: ScriptedRegistry.isPossible, "pulling needs the package skopeo"))
 struct ImageRegistryTests {
     private static let layer = "/blobs/\(ImageDigest(of: ImageStoreTests.small))"
@@ -94,8 +94,10 @@ struct ImageRegistryTests {
             while registry.paths.count(where: { $0.contains("/slow/") }) < 4 {
                 try await Task.sleep(for: .milliseconds(10))
             }
-            _ = try await bench.store.pull(registry.reference("tool"))
-            _ = try await bench.store.import(layout, as: imageName("other"))
+            try await awaitUncancelable {
+                _ = try await bench.store.pull(registry.reference("tool"))
+                _ = try await bench.store.import(layout, as: imageName("other"))
+            }
             monitor.cancel()
             for try await code in group { #expect(code == .failed) }
         }

@@ -6,7 +6,9 @@ import Testing
 @testable import Runner
 
 /// What a task sees of the machine, looked at from inside real containers.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct IsolationTests {
     /// Prints `name: value` lines about everything that a container should not have.
     static let look = """

@@ -6,7 +6,9 @@ import Testing
 @testable import Runner
 
 /// Limits hold, are read back, and what was used is known at the end.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct LimitTests {
     @Test func `the kernel has the limits that were asked for`() async throws {
         try await RunnerBench.run { bench in
@@ -160,9 +162,7 @@ struct LimitTests {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             func measure() async -> UsageSample? {
-                await withCheckedContinuation { continuation in
-                    bench.runner.measure(id) { continuation.resume(returning: $0) }
-                }
+                await awaitCallback { done in bench.runner.measure(id) { done($0) } } ?? nil
             }
             #expect(await measure() == nil)
             try await bench.start(

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Runner
 
-@Suite struct LogCopyTests {
+@Suite(.timeLimit(.minutes(10))) struct LogCopyTests {
     private func container(_ number: UInt64, attempt: Int = 1) -> ContainerID {
         ContainerID(
             task: TaskID(Wide128(high: 1, low: number)),
@@ -43,12 +43,10 @@ import Testing
     private func read(
         _ store: LogCopyStore, _ id: ContainerID, _ start: LogStart = .at(.beginning)
     ) async -> LogChunk? {
-        await withCheckedContinuation { continuation in
-            store.read(id, from: start) { continuation.resume(returning: $0) }
-        }
+        await awaitCallback { done in store.read(id, from: start) { done($0) } } ?? nil
     }
 
-    @Test func `excerpts follow each other, and what is repeated is there once`() {
+    @Test func `excerpts follow each other, and what is repeated is there once`() throws {
         var copy = LogCopy(excerpts: [])
         copy.append(chunk(0, 30))
         copy.append(chunk(30, 50))
@@ -59,8 +57,9 @@ import Testing
         while let part = copy.read(from: .at(place)) {
             #expect(!part.hasGap(after: .at(place)))
             seen += lines(part) ?? []
-            place = part.next
             if part.isEnd { break }
+            try #require(part.next > place, "the reader does not advance")
+            place = part.next
         }
         #expect(seen == ["10", "20", "30", "40", "50", "60", "70"])
     }

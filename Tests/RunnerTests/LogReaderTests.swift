@@ -5,7 +5,7 @@ import Testing
 
 @testable import Runner
 
-@Suite struct LogReaderTests {
+@Suite(.timeLimit(.minutes(10))) struct LogReaderTests {
     private func withFolder(_ body: (String) throws -> Void) throws {
         let folder =
             FileManager.default.temporaryDirectory.path + "/magpie-log-\(UUID().uuidString)"
@@ -176,27 +176,31 @@ import Testing
         }
     }
 
-    @Test func `a hole at a segment's head is a gap, and no reader hangs in it`() throws {
-        try withFolder { folder in
-            let count = 20_000
-            let text = (0..<count).map { line("\($0)") }.joined()
-            try Files.write(Array(text.utf8), to: folder + "/log")
-            guard magpie_punch_hole(folder + "/log", 512 << 10) == 0 else { return }
-            let reader = LogReader(directory: folder)
-            let first = reader.read(from: .at(.beginning))
-            #expect(first.hasGap(after: .at(.beginning)))
-            let number = try #require(
-                Int(first.entries.first?.text.dropLast() ?? ""), "a whole line comes first")
-            #expect(number > 0)
-            var place = first.next
-            var last = first.entries.last?.text
-            while true {
-                let chunk = reader.read(from: .at(place))
-                guard let text = chunk.entries.last?.text else { break }
-                last = text
-                place = chunk.next
-            }
-            #expect(last == "\(count - 1)\n")
+    @Test func `a hole at a segment's head is a gap, and no reader hangs in it`() async throws {
+        let folder = try TemporaryFolder()
+        defer { withExtendedLifetime(folder) {} }
+        let count = 20_000
+        let text = (0..<count).map { line("\($0)") }.joined()
+        try Files.write(Array(text.utf8), to: folder.path + "/log")
+        let failure = magpie_punch_hole(folder.path + "/log", 512 << 10) == 0 ? 0 : errno
+        if failure == EOPNOTSUPP { try Test.cancel("the temporary directory cannot punch holes") }
+        try #require(failure == 0)
+        let reader = LogReader(directory: folder.path)
+        func read(from place: LogCursor) async throws -> LogChunk {
+            try await awaitBlocking { reader.read(from: .at(place)) }
         }
+        let first = try await read(from: .beginning)
+        #expect(first.hasGap(after: .at(.beginning)))
+        let number = try #require(
+            Int(first.entries.first?.text.dropLast() ?? ""), "a whole line comes first")
+        #expect(number > 0)
+        var place = first.next
+        var last = first.entries.last?.text
+        while case let chunk = try await read(from: place), let text = chunk.entries.last?.text {
+            try #require(chunk.next > place, "the reader does not advance")
+            last = text
+            place = chunk.next
+        }
+        #expect(last == "\(count - 1)\n")
     }
 }

@@ -17,7 +17,8 @@ enum Podman {
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .enabled(
         if: Podman.path != nil,
-        "podman is not installed: isolation is checked, but compared with nobody's"))
+        "podman is not installed: isolation is checked, but compared with nobody's"),
+    .timeLimit(.minutes(10)))
 struct PodmanTests {
     /// Lines that say who somebody is, and not what is open to him.
     private static let names = ["init: ", "processes: ", "mount ", "masked "]

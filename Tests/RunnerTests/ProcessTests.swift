@@ -6,7 +6,9 @@ import Testing
 @testable import Runner
 
 /// How a task's process is set up, looked at from inside real containers.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct ProcessTests {
     struct Identity: CustomTestStringConvertible, Sendable {
         let user: String

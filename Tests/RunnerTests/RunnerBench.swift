@@ -203,13 +203,14 @@ final class RunnerBench: @unchecked Sendable {
         }
     }
 
+    /// Reads a log to its end, or until the test is canceled.
     func log(_ id: ContainerID) async -> [LogEntry] {
         var entries: [LogEntry] = []
         var cursor = LogCursor.beginning
         while let chunk = await runner.readLog(id, from: .at(cursor), waitAtMost: .seconds(20)) {
             entries += chunk.entries
             cursor = chunk.next
-            if chunk.isEnd { break }
+            if chunk.isEnd || Task.isCancelled { break }
         }
         return entries
     }

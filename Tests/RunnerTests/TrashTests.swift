@@ -1,12 +1,13 @@
 import Dispatch
 import Glibc
 import Model
+import Synchronization
 import Testing
 
 @testable import Runner
 
 /// While a daemon starts nobody keeps its lease: it does not wait for a disk that removes large trees.
-@Suite struct TrashTests {
+@Suite(.timeLimit(.minutes(10))) struct TrashTests {
     @Test(.enabled(if: geteuid() == 0, "a runner needs root"))
     func `layers without a bundle are out of the way at once, and removed later`()
         async throws
@@ -19,12 +20,12 @@ import Testing
                 #expect(runner.recover().isEmpty)
                 #expect(!Files.exists(layer) && !runner.trash.isEmpty)
             }
-            runner.sweep.waitUntilEmpty()
+            try await runner.sweep.drain()
             #expect(runner.trash.isEmpty)
             // What a daemon that ended has left in there goes with the next one.
             try Files.makeDirectory(runner.trash.directory + "/old/upper")
             #expect(runner.recover().isEmpty)
-            runner.sweep.waitUntilEmpty()
+            try await runner.sweep.drain()
             #expect(runner.trash.isEmpty)
             // Where nothing can be moved to, as on a full disk, nobody waits either.
             Files.remove(runner.trash.directory)
@@ -34,12 +35,13 @@ import Testing
                 #expect(runner.recover().isEmpty)
                 #expect(Files.exists(layer))
             }
-            runner.sweep.waitUntilEmpty()
+            try await runner.sweep.drain()
             #expect(!Files.exists(layer))
         }
     }
 
-    @Test func `a store opens before the disk has removed what an earlier life left`() throws {
+    @Test func `a store opens before the disk has removed what an earlier life left`() async throws
+    {
         let bench = try ImageBench()
         let unpacked = "unpacked/\(ImageDigest(of: [1]).hex)"
         let incoming = "incoming/\(ImageDigest(of: [2]).hex)"
@@ -57,17 +59,28 @@ import Testing
             #expect(["work", "unpacked", "incoming"].flatMap(names).isEmpty)
             #expect(names("trash").count == 4)
         }
-        sweep.waitUntilEmpty()
+        try await sweep.drain()
         #expect(names("trash").isEmpty)
     }
 }
 
 extension BlockingQueue {
     /// Runs something while a queue of width 1 does nothing of what is added to it.
+    ///
+    /// A body that waits for the queue would deadlock, so the hold expires and the test fails.
     func whileHeld(_ body: () throws -> Void) rethrows {
         let gate = DispatchSemaphore(value: 0)
-        add { gate.wait() }
+        let hasExpired = Atomic(false)
+        add {
+            hasExpired.store(gate.wait(timeout: .now() + 300) == .timedOut, ordering: .releasing)
+        }
         defer { gate.signal() }
         try body()
+        if hasExpired.load(ordering: .acquiring) { Issue.record("the body waited for the queue") }
+    }
+
+    /// Waits until the queue is empty, or the test is canceled.
+    func drain() async throws {
+        try await awaitBlocking { self.waitUntilEmpty() }
     }
 }

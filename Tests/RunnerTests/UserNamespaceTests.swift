@@ -6,7 +6,9 @@ import Testing
 @testable import Runner
 
 /// Users of a task's own: what root in a container is outside of it, and what it can do inside.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct UserNamespaceTests {
     private static func spec(_ command: String...) -> TaskSpec {
         var spec = TaskSpec(command: command)
