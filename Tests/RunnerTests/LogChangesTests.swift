@@ -3,7 +3,9 @@ import Testing
 
 @testable import Runner
 
-/// A reader's wait for a log that never changes. These tests fail by reaching their time limit.
+/// A reader's wait for a log that never changes.
+///
+/// These tests fail by reaching their time limit.
 @Suite(.timeLimit(.minutes(10))) struct LogChangesTests {
     private let id = ContainerID(task: TaskID(Wide128(high: 1, low: 1)), token: .zero)
 
