@@ -11,7 +11,7 @@ package enum RunnerDecoders {
         ByteDecoder("Runner.ImageConfiguration", .unwritten) { bytes in
             let image = try ImageConfiguration(bytes)
             _ = try? image.checkPlatform()
-            _ = try? ProcessDefaults(image, ProcessWishes(command: ["x"]))
+            _ = try? ProcessDefaults(image, ProcessOverrides(command: ["x"]))
             return []
         },
         ByteDecoder("Runner.ImageIndex", .unwritten) { bytes in
@@ -138,7 +138,7 @@ private final class ScratchFolder {
         let usual = Files.isDirectory("/dev/shm") ? "/dev/shm" : "/tmp"
         let base = getenv("TMPDIR").map { String(cString: $0) } ?? usual
         var template = Array("\(base)/magpie-decoders-XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else { throw Files.failure("make", base) }
+        guard mkdtemp(&template) != nil else { throw Files.failure("create", base) }
         path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 

@@ -7,7 +7,9 @@ import Testing
 @testable import Runner
 
 /// Programs that clients start in running tasks, and what they type.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct CallTests {
     /// A task that runs until it is ended.
     private static func sleeper(_ settings: (inout TaskSpec) -> Void = { _ in }) -> TaskSpec {
@@ -321,7 +323,7 @@ struct CallTests {
                 })
             let program = CallTarget.program(CallProgram(command: ["sleep", "100"]))
             var keys: [CallKey] = []
-            for _ in 0..<ContainerRunner.callsMax {
+            for _ in 0..<ContainerRunner.execSessionsMax {
                 keys.append(try await bench.open(id, program))
             }
             let more = await bench.runner.call(id, bench.newKey(), .open(program))
@@ -364,7 +366,7 @@ struct CallTests {
                     Issue.record("\(answer)")
                     continue
                 }
-                #expect(reason.contains("input has ended"))
+                #expect(reason.contains("input was closed"))
             }
         }
     }

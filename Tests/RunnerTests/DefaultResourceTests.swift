@@ -6,7 +6,9 @@ import Testing
 @testable import Runner
 
 /// Tasks that name no limits, on real cgroups of either version.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct DefaultResourceTests {
     private static let capacity = Resources(cpuMillis: 1_000, memoryBytes: 400 << 20)
 
@@ -39,9 +41,7 @@ struct DefaultResourceTests {
     }
 
     private func measure(_ bench: RunnerBench) async -> [MeasuredUse] {
-        await withCheckedContinuation { continuation in
-            bench.runner.measureAll { continuation.resume(returning: $0) }
-        }
+        await awaitCallback { done in bench.runner.measureAll { done($0) } } ?? []
     }
 
     @Test func `what is not named is bounded by the node alone`() async throws {
@@ -147,10 +147,10 @@ struct DefaultResourceTests {
     }
 
     @Test func `a rate is the CPU time since the last reading, over a second at least`() {
-        let (meter, start) = (UseMeter(), ContinuousClock.now)
+        let (meter, start) = (UsageMeter(), ContinuousClock.now)
         let id = ContainerID(task: TaskID(Wide128(high: 1, low: 1)), token: .zero)
         func millis(_ cpu: UInt64, at time: Duration) -> UInt32 {
-            let reading = UseMeter.Reading(cpuMicroseconds: cpu * 1_000)
+            let reading = UsageMeter.Reading(cpuMicroseconds: cpu * 1_000)
             return meter.use(of: id, reading, at: start + time).resources.cpuMillis
         }
         meter.begin(id, at: start)

@@ -5,7 +5,7 @@ import Testing
 @testable import Runner
 
 /// Which of a host's `/etc` tasks see, shown on hosts that the tests lay out.
-@Suite struct HostRootfsTests {
+@Suite(.timeLimit(.minutes(10))) struct HostRootfsTests {
     private let folder: TemporaryFolder
     private let host: String
     private let skeletons: HostRootfs
@@ -97,7 +97,7 @@ import Testing
     @Test func `a file past the size bound is left out`() throws {
         for (name, extra) in [("fits", 0), ("large", 1)] {
             try file("/etc/fonts/\(name)")
-            truncate("\(host)/etc/fonts/\(name)", SettingsCopy.fileSizeBytesMax + extra)
+            truncate("\(host)/etc/fonts/\(name)", EtcCopy.fileSizeBytesMax + extra)
         }
         #expect(try text("/etc/fonts/fits") != nil)
         #expect(try text("/etc/fonts/large") == nil)

@@ -6,7 +6,9 @@ import Testing
 @testable import Runner
 
 /// Limits hold, are read back, and what was used is known at the end.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct LimitTests {
     @Test func `the kernel has the limits that were asked for`() async throws {
         try await RunnerBench.run { bench in
@@ -35,7 +37,7 @@ struct LimitTests {
             spec.options.isBestEffort = true
             let id = bench.newID()
             #expect(try await bench.finish(id, spec) == .exited(ExitStatus(code: 0)))
-            #expect(bench.notes(of: id) == ["not limited on this node: disk"])
+            #expect(bench.notes(of: id) == ["limits not enforced on this node: disk"])
         }
     }
 
@@ -77,7 +79,7 @@ struct LimitTests {
             spec.options.isBestEffort = true
             let id = bench.newID()
             #expect(try await bench.finish(id, spec) == .exited(ExitStatus(code: 4)))
-            #expect(bench.notes(of: id) == ["not limited on this node: memory, processes"])
+            #expect(bench.notes(of: id) == ["limits not enforced on this node: memory, processes"])
             spec.options.isBestEffort = false
             let second = bench.newID()
             guard case .failed(let both) = try await bench.finish(second, spec) else {
@@ -160,9 +162,7 @@ struct LimitTests {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             func measure() async -> UsageSample? {
-                await withCheckedContinuation { continuation in
-                    bench.runner.measure(id) { continuation.resume(returning: $0) }
-                }
+                await awaitCallback { done in bench.runner.measure(id) { done($0) } } ?? nil
             }
             #expect(await measure() == nil)
             try await bench.start(

@@ -6,7 +6,9 @@ import Testing
 @testable import Runner
 
 /// What ordinary programs expect to find in a container.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"))
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
 struct TaskFilesTests {
     /// A task in the bench's own root file system, which stands for an image.
     private func inImage(_ root: String, _ script: String) -> TaskSpec {
@@ -97,7 +99,7 @@ struct TaskFilesTests {
     }
 
     @Test func `a value may begin with a combining mark`() throws {
-        var wishes = ProcessWishes(command: ["x"])
+        var wishes = ProcessOverrides(command: ["x"])
         wishes.environment = ["A=1", "A=\u{301}2"]
         let image = try ProcessDefaults(ImageConfiguration(), wishes).environment
         #expect(image.suffix(1) == ["A=\u{301}2"])

@@ -1,0 +1,167 @@
+import Glibc
+import Model
+
+/// What is wrong with a spec is said before anything is made for it, and told apart: 127 what is
+/// missing, 126 what can't be executed, 125 what this node does not give.
+extension BundleWriter {
+    func check(_ plan: ContainerPlan) throws(ContainerFailure) {
+        do {
+            try checkAll(plan)
+        } catch let failure as ContainerFailure {
+            throw failure
+        } catch {
+            throw ContainerFailure(code: 125, message: "\(error)")
+        }
+    }
+
+    private func checkAll(_ plan: ContainerPlan) throws {
+        let (spec, user) = (plan.spec, plan.account.user)
+        guard let program = spec.command.first, !program.isEmpty else {
+            throw RunnerError("the task has no command")
+        }
+        if let field = spec.fieldsNotUnderstood.first {
+            throw RunnerError(
+                "the task uses an option that this node's version does not support (field "
+                    + "\(field)); upgrade the node")
+        }
+        try checkOptions(spec.options)
+        try BundleWriter.checkUser(user, configuration.ordinaryUser)
+        let ids = [user.user, user.group] + user.otherGroups
+        if spec.options.hasUserNamespace, let highest = ids.max(), highest >= Self.usersCount {
+            throw RunnerError(
+                "UID or GID \(highest) is outside the task's user namespace (--userns); use an ID "
+                    + "below \(Self.usersCount)")
+        }
+        try BundleWriter.find(
+            program, in: plan.tree, by: user, at: spec.workingDirectory ?? "/",
+            path: BundleWriter.searchPath(spec.environment))
+    }
+
+    /// Makes sure that a program is there, and can be executed.
+    static func find(
+        _ program: String, in tree: RootTree, by user: ProcessUser, at directory: String,
+        path: [String]
+    ) throws(ContainerFailure) {
+        let candidates =
+            program.utf8.contains(UInt8(ascii: "/"))
+            ? [program.hasPrefix("/") ? program : "\(directory)/\(program)"]
+            : path.map { "\($0.hasPrefix("/") ? "" : directory + "/")\($0)/\(program)" }
+        let present = candidates.filter { tree.entry($0) != nil }
+        guard let found = present.first else {
+            throw ContainerFailure(
+                code: 127, message: "\(program): command not found in the container")
+        }
+        let executable = present.first { tree.entry($0)?.isExecutable(by: user) == true }
+        guard let executable else {
+            throw ContainerFailure(
+                code: 126,
+                message:
+                    "\(found): cannot be executed (no execute permission, a directory, or a "
+                    + "noexec mount)")
+        }
+        if let problem = ProgramFile(tree: tree).problem(of: executable) {
+            throw ContainerFailure(code: 126, message: problem)
+        }
+    }
+
+    /// Makes sure that a user and his groups are somebody on this node.
+    static func checkUser(
+        _ user: ProcessUser, _ node: OrdinaryUser?
+    ) throws(RunnerError) {
+        guard let node, !node.has(user) else { return }
+        throw RunnerError(
+            "user \(user.user):\(user.group) or one of its groups is not mapped on this rootless "
+                + "node, which has \(node.users.count) UIDs and \(node.groups.count) GIDs for "
+                + "tasks; run `daemon doctor` to see how to add subordinate IDs")
+    }
+
+    /// What the operator allows holds here too: a spec may come from a peer that thinks otherwise.
+    private func checkOptions(_ options: ContainerOptions) throws(RunnerError) {
+        let forbidden = Capabilities.forbidden(
+            options, allowed: configuration.capabilitiesAllowed)
+        guard forbidden.isEmpty else {
+            throw RunnerError(
+                "capability \(forbidden[0]) is not allowed on this node; start the daemon with "
+                    + "--allow-cap to allow it")
+        }
+        guard options.network == .none || configuration.allowsHostNetwork else {
+            throw RunnerError(
+                "host networking is not allowed on this node; start the daemon with "
+                    + "--allow-host-network to allow it")
+        }
+        guard !options.hasUserNamespace || configuration.ordinaryUser == nil else {
+            throw RunnerError(
+                "--userns is not available on a rootless node, where root in a task already maps "
+                    + "to the daemon's user; remove the option, or use a node that runs as root")
+        }
+        guard !options.hasUserNamespace || options.network == .none else {
+            throw RunnerError(
+                "--userns cannot be combined with host networking; remove one of them")
+        }
+        for mount in options.tmpfs where !ContainerOptions.isMountTarget(mount.target) {
+            throw RunnerError(
+                "cannot mount a tmpfs at \(mount.target); use an absolute path other than /, "
+                    + "outside /proc and /sys, with no . or .. in it")
+        }
+        for limit in options.ulimits {
+            var own = rlimit()
+            let kind = __rlimit_resource_t(UInt32(limit.kind.rawValue))
+            guard limit.soft <= limit.hard, getrlimit(kind, &own) == 0,
+                limit.hard <= UInt64(own.rlim_max)
+            else {
+                throw RunnerError(
+                    "ulimit \(limit.kind.name) is too high; keep soft <= hard <= \(own.rlim_max), "
+                        + "this node's hard limit")
+            }
+        }
+    }
+
+    /// How many users and groups a task has that has some of its own; the guard makes as many.
+    static let usersCount: UInt32 = 65_536
+
+    /// A volume's real source, below one of the allowed directories once links are resolved.
+    func source(of volume: VolumeMount) throws(RunnerError) -> String {
+        guard volume.source.hasPrefix("/"), volume.target.hasPrefix("/"), volume.target != "/"
+        else {
+            throw RunnerError(
+                "volume \(volume.source):\(volume.target): both paths must be absolute")
+        }
+        guard Files.exists(volume.source) else {
+            throw RunnerError("volume \(volume.source): does not exist on this node")
+        }
+        guard let real = allowed(volume.source) else {
+            throw RunnerError(
+                "volume \(volume.source): not allowed on this node; start the daemon with "
+                    + "--allow-volume to allow it")
+        }
+        return real
+    }
+
+    /// A task with the real path of the root file system that it names itself, if it may have that.
+    ///
+    /// Root in a task reads whatever is in there. For the task as it came: an image is a directory
+    /// later, which no task may name.
+    func settleRoot(of wanted: TaskSpec) throws(ContainerFailure) -> TaskSpec {
+        guard case .directory(let path) = wanted.rootfs else { return wanted }
+        guard let real = allowed(path) else {
+            throw ContainerFailure(
+                code: 125,
+                message:
+                    "the root file system \(path) is not allowed on this node; start the daemon "
+                    + "with --allow-volume to allow it")
+        }
+        var settled = wanted
+        settled.rootfs = .directory(real)
+        return settled
+    }
+
+    /// Where a path leads once links are resolved; `nil` when no allowed directory is above that.
+    private func allowed(_ path: String) -> String? {
+        let real = Files.realPath(path)
+        let isAllowed = configuration.volumesAllowed.contains { allowed in
+            let root = Files.realPath(allowed)
+            return real == root || real.hasPrefix(root == "/" ? "/" : root + "/")
+        }
+        return isAllowed ? real : nil
+    }
+}

@@ -1,0 +1,240 @@
+import Foundation
+import Glibc
+import Model
+
+/// Writes OCI bundles: what podman's defaults give, hardened as `Docs` says, for one spec.
+struct BundleWriter {
+    let configuration: RunnerConfiguration
+    let cgroups: Cgroups
+    let seccomp: SeccompProfile
+
+    static let path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+    /// When the whole machine runs out of memory, tasks without a reservation are killed first.
+    private static let unreservedOOMScore = 1_000
+
+    init(configuration: RunnerConfiguration, cgroups: Cgroups) throws(RunnerError) {
+        self.configuration = configuration
+        self.cgroups = cgroups
+        seccomp = try SeccompProfile(path: configuration.seccompProfile)
+    }
+
+    /// Looks up what a spec names on this node.
+    ///
+    /// - Parameters:
+    ///   - spec: A spec whose image is a directory by now.
+    ///   - skeleton: The host's skeleton, for a task that runs on it.
+    /// - Returns: The plan from which the container is checked and made.
+    /// - Throws: `ContainerFailure` 125 for a root file system, volume or user that is not there.
+    func plan(_ spec: TaskSpec, skeleton: String?) throws(ContainerFailure) -> ContainerPlan {
+        do throws(RunnerError) {
+            let sources = try spec.volumes.map(source(of:))
+            let lower = if let skeleton { skeleton } else { try lower(of: spec) }
+            return try ContainerPlan(
+                spec, lower: lower,
+                hostBinds: skeleton == nil ? [] : HostRootfs.binds, volumeSources: sources)
+        } catch {
+            throw ContainerFailure(code: 125, message: "\(error)")
+        }
+    }
+
+    /// The directory that the task or the operator chose as root; all links are resolved.
+    private func lower(of spec: TaskSpec) throws(RunnerError) -> String {
+        let wanted: String
+        switch spec.rootfs {
+        case .host: wanted = configuration.rootfs ?? ""
+        case .directory(let path): wanted = path
+        case .image(let name, _):
+            throw RunnerError("the image \(name) has not been unpacked")
+        }
+        guard Files.isDirectory(wanted) else {
+            throw RunnerError("the root file system \(wanted) is not a directory on this node")
+        }
+        guard !wanted.contains(","), !wanted.contains(":") else {
+            throw RunnerError(
+                "the path of the root file system \(wanted) must not contain ',' or ':'")
+        }
+        // What a task asked for was resolved when it was checked: a link on it now is a new one.
+        return spec.rootfs == .host ? Files.realPath(wanted) : wanted
+    }
+
+    func usesHost(_ spec: TaskSpec) -> Bool {
+        spec.rootfs == .host && configuration.rootfs == nil
+    }
+
+    /// The directories in which a program is looked for, given the task's environment.
+    static func searchPath(_ environment: [String]) -> [String] {
+        let own = environment.last { $0.utf8.starts(with: "PATH=".utf8) }
+        return (own ?? "PATH=\(path)").utf8.dropFirst("PATH=".utf8.count)
+            .split(separator: UInt8(ascii: ":")).map { String(decoding: $0, as: UTF8.self) }
+    }
+
+    /// Writes `config.json`; the container's processes will live in `sandbox`.
+    func write(
+        _ plan: ContainerPlan, in sandbox: Sandbox, to paths: ContainerPaths
+    ) throws(ContainerFailure) {
+        do {
+            let object = document(plan, paths, sandbox)
+            let data = try JSONSerialization.data(withJSONObject: object)
+            try Files.write(Array(data), to: "\(paths.bundle)/config.json")
+        } catch {
+            throw ContainerFailure(code: 125, message: "\(error)")
+        }
+    }
+
+    // MARK: config.json
+
+    private func document(
+        _ plan: ContainerPlan, _ paths: ContainerPaths, _ sandbox: Sandbox
+    ) -> [String: Any] {
+        let spec = plan.spec
+        let rights = seccomp.rights(for: Capabilities.effective(spec.options))
+        var linux: [String: Any] = [
+            "namespaces": namespaces(spec, sandbox),
+            // What is mounted on the host later is not the task's: runc would show it below volumes.
+            "rootfsPropagation": "rprivate",
+            "maskedPaths": [
+                "/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/latency_stats",
+                "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug", "/proc/scsi",
+                "/sys/firmware", "/sys/fs/selinux", "/sys/dev/block",
+                "/sys/devices/virtual/powercap",
+            ],
+            "readonlyPaths": [
+                "/proc/asound", "/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys",
+                "/proc/sysrq-trigger",
+            ],
+            "seccomp": rights.object,
+        ]
+        // Without a group there is nothing that could hold a limit, and runtimes say nothing of it.
+        if cgroups.isUsable {
+            linux["cgroupsPath"] =
+                spec.unnamedLimits.contains(.memory) ? paths.sharedGroup : paths.ownGroup
+            linux["resources"] = resources(spec)
+        }
+        return [
+            "ociVersion": "1.0.2", "hostname": plan.hostname,
+            "root": ["path": paths.rootfs, "readonly": spec.options.isRootReadOnly],
+            "process": process(plan, paths.id), "mounts": mounts(plan, paths),
+            "linux": linux.merging(userMappings(spec, sandbox)) { $1 },
+            "annotations": rights.compiled.map { [SeccompFilter.annotation: $0] } ?? [:],
+        ]
+    }
+
+    private func process(_ plan: ContainerPlan, _ id: ContainerID) -> [String: Any] {
+        let (spec, user) = (plan.spec, plan.account.user)
+        let bounding = Capabilities.effective(spec.options)
+        // As with podman: who is not root has the capabilities that were asked for by name alone.
+        let added = spec.options.capabilitiesAdded
+        let own =
+            user.user == 0
+            ? bounding : added.contains(Capabilities.all) ? bounding : bounding.intersection(added)
+        var capabilities = [
+            "bounding": bounding.sorted(), "effective": own.sorted(), "permitted": own.sorted(),
+        ]
+        if user.user != 0 {
+            capabilities["inheritable"] = own.sorted()
+            capabilities["ambient"] = own.sorted()
+        }
+        var description: [String: Any] = [
+            "terminal": spec.options.terminal != nil,
+            "user": [
+                "uid": Int(user.user), "gid": Int(user.group),
+                "additionalGids": user.otherGroups.map(Int.init),
+            ] as [String: Any],
+            "cwd": spec.workingDirectory ?? "/", "args": spec.command,
+            "env": environment(spec, id, home: user.home), "noNewPrivileges": true,
+            "capabilities": capabilities, "rlimits": rlimits(spec),
+        ]
+        if spec.unnamedLimits.contains(.memory) {
+            description["oomScoreAdj"] = BundleWriter.unreservedOOMScore
+        }
+        if let size = spec.options.terminal {
+            description["consoleSize"] = ["height": Int(size.rows), "width": Int(size.columns)]
+        }
+        return description
+    }
+
+    private func rlimits(_ spec: TaskSpec) -> [[String: Any]] {
+        // Not the daemon's own number of files, which is as high as it goes.
+        var limits = [
+            Ulimit(kind: .core, soft: 0, hard: 0),
+            Ulimit(kind: .nofile, soft: OpenFiles.atStart.soft, hard: OpenFiles.atStart.hard),
+        ]
+        for limit in spec.options.ulimits {
+            limits.removeAll { $0.kind == limit.kind }
+            limits.append(limit)
+        }
+        return limits.map {
+            ["type": "RLIMIT_\($0.kind.name.uppercased())", "hard": $0.hard, "soft": $0.soft]
+        }
+    }
+
+    private func environment(_ spec: TaskSpec, _ id: ContainerID, home: String) -> [String] {
+        var settings = [
+            "PATH=\(BundleWriter.path)", "HOME=\(home)", "MAGPIE_TASK_ID=\(id.task)",
+            "MAGPIE_FENCING_TOKEN=\(id.token)", "MAGPIE_NODE_NAME=\(configuration.nodeName)",
+        ]
+        if let name = spec.name { settings.append("MAGPIE_TASK_NAME=\(name)") }
+        if let hostname = spec.options.hostname { settings.append("HOSTNAME=\(hostname)") }
+        if spec.options.terminal != nil { settings.append("TERM=xterm") }
+        return BundleWriter.merge(settings, spec.environment)
+    }
+
+    /// Settings with others put in their places, or added.
+    static func merge(_ settings: [String], _ others: [String]) -> [String] {
+        var settings = settings
+        for setting in others {
+            let name = Array(setting.utf8.prefix { $0 != UInt8(ascii: "=") }) + "=".utf8
+            settings.removeAll { $0.utf8.starts(with: name) }
+            settings.append(setting)
+        }
+        return settings
+    }
+
+    private func namespaces(_ spec: TaskSpec, _ sandbox: Sandbox) -> [[String: String]] {
+        let kinds =
+            ["ipc", "uts", "mount"] + (spec.options.network == .host ? [] : ["network"])
+            + (cgroups.isUnified ? ["cgroup"] : [])
+        let users = spec.options.hasUserNamespace
+        return kinds.map { ["type": $0] } + [["type": "pid", "path": sandbox.path]]
+            + (users ? [["type": "user", "path": sandbox.usersPath]] : [])
+    }
+
+    /// runc 1.1 joins no user namespace without being told what is mapped in it.
+    private func userMappings(_ spec: TaskSpec, _ sandbox: Sandbox) -> [String: Any] {
+        guard spec.options.hasUserNamespace, configuration.isRunc else { return [:] }
+        return ["uidMappings": "uid_map", "gidMappings": "gid_map"].mapValues { name in
+            let lines = (Files.text("/proc/\(sandbox.process)/\(name)") ?? "").split(
+                separator: "\n")
+            return lines.map { line in
+                let numbers = line.split(separator: " ").compactMap { UInt32($0) }
+                return Dictionary(
+                    uniqueKeysWithValues: zip(["containerID", "hostID", "size"], numbers))
+            }
+        }
+    }
+
+    private func resources(_ spec: TaskSpec) -> [String: Any] {
+        var cpu = ["shares": max(2, Int(spec.resources.cpuMillis) * 1_024 / 1_000)]
+        if !spec.unnamedLimits.contains(.cpu) {
+            let period = Int(Cgroups.period)
+            cpu["quota"] = BundleWriter.quota(of: spec.resources, period: period)
+            cpu["period"] = period
+        }
+        var resources: [String: Any] = [
+            "devices": [["allow": false, "access": "rwm"]], "cpu": cpu,
+            "pids": ["limit": Int(spec.pidsLimit)],
+        ]
+        if !spec.unnamedLimits.contains(.memory) {
+            var memory = ["limit": spec.resources.memoryBytes]
+            if cgroups.countsSwap { memory["swap"] = spec.resources.memoryBytes }
+            resources["memory"] = memory
+        }
+        return resources
+    }
+
+    /// How much of a period a task may run; the kernel takes no less than a millisecond.
+    static func quota(of resources: Resources, period: Int) -> Int {
+        max(1_000, Int(resources.cpuMillis) * period / 1_000)
+    }
+}

@@ -1,0 +1,100 @@
+import Glibc
+
+/// Checks for a rootless node.
+extension Doctor {
+    /// What an unprivileged user can do on this machine.
+    package struct UserRights: Equatable, Sendable {
+        /// Why the user cannot create containers; `nil` when nothing prevents it.
+        package var obstacle: String?
+        /// How many UIDs are available to tasks.
+        package var userCount: UInt64
+        /// What is to be done so that tasks can have other users than root; `nil` when they can.
+        package var remedy: String?
+        /// The user who needs lingering, or systemd kills their processes at logout; `nil` when
+        /// that cannot happen.
+        package var mustLinger: String?
+    }
+
+    /// Looks at the user who runs this, for a node whose data are to be in `directory`; `nil` for root.
+    ///
+    /// What exists of the path is tried out.
+    static func ordinaryUser(_ directory: String) -> UserRights? {
+        guard geteuid() != 0 else { return nil }
+        let given = RootlessSetup.given()
+        var found = UserRights(
+            obstacle: nil, userCount: given.maps.users.count, remedy: given.remedy)
+        do {
+            let launcher = try Programs.own("magpie-launch")
+            var template = Array("\(existing(directory))/magpie-doctor-XXXXXX".utf8CString)
+            guard mkdtemp(&template) != nil else { throw Files.failure("write to", directory) }
+            let place = String(
+                decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+            defer { Files.remove(place) }
+            try OrdinaryUser.probe(launcher, RootlessSetup.arguments(given), in: place)
+        } catch {
+            found.obstacle = "\(error)"
+        }
+        let name = given.name ?? "\(given.user)"
+        if Files.isDirectory("/run/systemd/system"),
+            !Files.exists("/var/lib/systemd/linger/\(name)")
+        {
+            found.mustLinger = name
+        }
+        return found
+    }
+
+    /// The directory, or the lowest one above it that is there.
+    static func existing(_ directory: String) -> String {
+        var directory = directory
+        while !Files.isDirectory(directory), let slash = directory.lastIndex(of: "/") {
+            directory = slash == directory.startIndex ? "/" : String(directory[..<slash])
+        }
+        return directory
+    }
+
+    /// The findings for a rootless node.
+    static func examine(_ user: UserRights) -> [Finding] {
+        var findings = [
+            user.obstacle.map { Finding(subject: "rights", level: .error, message: $0) }
+                ?? Finding(
+                    subject: "rights", level: .ok,
+                    message: "rootless, in a user namespace"),
+            user.remedy.map {
+                Finding(
+                    subject: "users", level: .warning,
+                    message:
+                        "no subordinate UIDs, so tasks can only run as root: any other --user is "
+                        + "refused, and images with files of other owners need --best-effort; "
+                        + "\($0)")
+            }
+                ?? Finding(
+                    subject: "users", level: .ok,
+                    message: "\(user.userCount) UIDs available to tasks"),
+        ]
+        if let name = user.mustLinger {
+            findings.append(
+                Finding(
+                    subject: "logging out", level: .warning,
+                    message:
+                        "systemd may stop the daemon and its tasks when the user logs out; run: "
+                        + "loginctl enable-linger \(name)"))
+        }
+        return findings
+    }
+
+    /// The limits that a rootless node cannot enforce.
+    static let rootlessLimits = [
+        Finding(
+            subject: "limits", level: .warning,
+            message:
+                "memory, CPU and process limits are not enforced: a rootless node has no cgroups; "
+                + "tasks with non-default limits run on other nodes unless they use "
+                + "--best-effort; run the daemon as root to enforce limits"),
+        Finding(
+            subject: "disk limits", level: .warning,
+            message: "not enforced: only root can set quotas (--disk)"),
+        Finding(
+            subject: "--userns", level: .warning,
+            message: "not available on a rootless node: root in a task already maps to this user"),
+    ]
+}

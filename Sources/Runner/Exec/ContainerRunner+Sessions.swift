@@ -1,0 +1,131 @@
+import Foundation
+import Glibc
+package import Model
+
+/// Exec and attach sessions with this node's containers.
+extension ContainerRunner {
+    /// How many programs of calls run at a time, on all containers together.
+    package static let execSessionsMax = 64
+
+    /// A session that has not been closed.
+    struct OpenSession {
+        var container: ContainerID
+        var pump: SessionPump
+        /// Whether it goes to the task's own input, which goes on without it.
+        var isInput = false
+    }
+
+    /// Carries a call's command out, or refuses it; answers exactly once, from any thread.
+    package func call(
+        _ id: ContainerID, _ key: CallKey, _ command: CallCommand,
+        _ answer: @escaping @Sendable (CallAnswer) -> Void
+    ) {
+        if case .open(let target) = command {
+            return pool.async { [self] in answer(open(id, key, target)) }
+        }
+        let call = lock.withLock { calls[key] }
+        guard let call, call.container == id else {
+            return answer(
+                .refused(
+                    .gone, "the session has ended, or the daemon on the task's node was restarted"))
+        }
+        if case .close = command {
+            if call.isInput { lock.withLock { calls[key] = nil } }
+        }
+        call.pump.handle(command, answer)
+    }
+
+    private func open(_ id: ContainerID, _ key: CallKey, _ target: CallTarget) -> CallAnswer {
+        if let call = lock.withLock({ calls[key] }), call.container == id {
+            return call.pump.opened
+        }
+        guard let entry = entry(id), entry.isStarted, !entry.hasEnded else {
+            return .refused(.gone, "the task is no longer running on this node")
+        }
+        switch target {
+        case .program(let program): return open(id, key, program)
+        case .input: return openInput(id, key)
+        }
+    }
+
+    private func open(
+        _ id: ContainerID, _ key: CallKey, _ program: CallProgram
+    ) -> CallAnswer {
+        let pump: SessionPump? = lock.withLock {
+            let count = calls.values.count { !$0.isInput }
+            guard calls[key] == nil, count < ContainerRunner.execSessionsMax else { return nil }
+            lastSessionNumber += 1
+            let endpoint = ExecSession(
+                self, ContainerPaths(id, configuration), program, number: lastSessionNumber)
+            let pump = SessionPump(
+                endpoint, endsWithSilence: true, silenceMax: configuration.callSilenceMax)
+            calls[key] = OpenSession(container: id, pump: pump)
+            return pump
+        }
+        guard let pump else {
+            return .refused(
+                .overloaded,
+                "the task's node has reached its limit of \(ContainerRunner.execSessionsMax) exec "
+                    + "sessions; try again when one has ended")
+        }
+        pump.start { [weak self] in self?.lock.withLock { self?.calls[key] = nil } }
+        return .opened(inputAt: 0)
+    }
+
+    private func openInput(_ id: ContainerID, _ key: CallKey) -> CallAnswer {
+        let pump: SessionPump? = lock.withLock {
+            guard let pump = inputs[id] else { return nil }
+            // Whoever comes last has it: a client that has lost its node comes back by another one.
+            calls = calls.filter { !($0.value.isInput && $0.value.container == id) }
+            calls[key] = OpenSession(container: id, pump: pump, isInput: true)
+            return pump
+        }
+        guard let pump else {
+            let kind = Files.text(ContainerPaths(id, configuration).inputMark)
+            return .refused(
+                .gone,
+                kind == nil
+                    ? "the task does not accept input; run it with --stdin or --tty"
+                    : "the task's input was closed when the daemon on its node restarted")
+        }
+        return pump.opened
+    }
+
+    // MARK: A container's life
+
+    /// Takes hold of the input of a container that has one, before its program asks for some.
+    func beginInput(_ paths: ContainerPaths) {
+        guard let kind = Files.text(paths.inputMark).flatMap({ AttachSession.Kind(rawValue: $0) })
+        else { return }
+        let pump = SessionPump(
+            AttachSession(paths, kind), endsWithSilence: false,
+            silenceMax: configuration.callSilenceMax)
+        lock.withLock { inputs[paths.id] = pump }
+        pump.start {}
+    }
+
+    /// Ends what clients run in a container, before it is removed.
+    func endCalls(of id: ContainerID) {
+        let pumps = lock.withLock {
+            let found = calls.values.filter { $0.container == id && !$0.isInput }.map(\.pump)
+            calls = calls.filter { !($0.value.isInput && $0.value.container == id) }
+            return found + [inputs.removeValue(forKey: id)].compactMap { $0 }
+        }
+        for pump in pumps { pump.close() }
+    }
+
+    /// Ends all programs of clients, and waits until they have: nothing of them outlives the daemon.
+    func endAllCalls() {
+        let pumps = lock.withLock {
+            calls.values.filter { !$0.isInput }.map(\.pump) + Array(inputs.values)
+        }
+        for pump in pumps { pump.close() }
+        for pump in pumps { pump.waitForEnd() }
+        Files.remove("\(configuration.runDirectory)/calls")
+    }
+
+    /// Ends programs of calls that an earlier daemon could not end; its clients are gone.
+    func endEarlierCalls(in paths: ContainerPaths) {
+        endProcesses(of: paths, where: \.isOfExecSession)
+    }
+}

@@ -1,0 +1,184 @@
+import CShims
+import Dispatch
+import Foundation
+import Glibc
+package import Model
+
+/// Logs: read while they are written, and kept within their bound.
+extension ContainerRunner {
+    /// Reads a container's log, and waits for output when there is none yet.
+    ///
+    /// - Returns: `nil` when there is no such log.
+    package func readLog(
+        _ id: ContainerID, from start: LogStart, waitAtMost: Duration
+    ) async -> LogChunk? {
+        let reader = LogReader(directory: ContainerPaths(id, configuration).log)
+        let clock = ContinuousClock()
+        let end = clock.now + waitAtMost
+        var start = start
+        var begin: LogCursor?
+        while true {
+            let seen = logChanges.count(of: id)
+            // A container that is being made will have a log.
+            guard reader.exists || entry(id) != nil else { return nil }
+            let place = start
+            var chunk = await onThread { [self] in reader.read(from: place, isOver: isOver(id)) }
+            lock.withLock { logFollowers.read(chunk, of: id, from: place, at: clock.now) }
+            // Several looks are one excerpt, as long as nothing is missing between them.
+            if let begin, chunk.begin == start.fallback { chunk.begin = begin }
+            begin = chunk.begin
+            let isWaitOver = clock.now >= end || Task.isCancelled
+            if !chunk.entries.isEmpty || chunk.isEnd || isWaitOver { return chunk }
+            // What was counted from the end is settled by the first look.
+            if case .newest = start {
+                start = .newest(after: chunk.next)
+            } else {
+                start = .at(chunk.next)
+            }
+            await logChanges.wait(for: id, since: seen, atMost: end - clock.now)
+        }
+    }
+
+    /// Whether nothing more will be written into a container's log, also where the disk has not taken
+    /// in the mark that says so.
+    private func isOver(_ id: ContainerID) -> Bool {
+        if let entry = entry(id), entry.isCreated || entry.hasEnded { return entry.hasEnded }
+        // A bundle is made before its log: one that is missing was removed, or the machine has restarted.
+        let paths = ContainerPaths(id, configuration)
+        return Files.exists(paths.log) && !Files.exists(paths.bundle)
+    }
+
+    /// Files are read on threads that may block.
+    private func onThread<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
+        await withCheckedContinuation { continuation in
+            pool.async { continuation.resume(returning: body()) }
+        }
+    }
+
+    /// A log has grown; on the watcher's thread.
+    func logChanged(_ id: ContainerID) {
+        logChanges.tell(id)
+        guard let size = LogReader.size(of: "\(ContainerPaths(id, configuration).log)/log"),
+            size > configuration.logSegmentSizeBytesMax
+        else { return }
+        // One that can't be rotated stays large, and goes on changing.
+        guard lock.withLock({ logsToRotate.insert(id).inserted }) else { return }
+        rotation.async { [self] in
+            _ = lock.withLock { logsToRotate.remove(id) }
+            rotateIfLarge(id)
+        }
+    }
+
+    /// A program starts: whoever follows its log comes now.
+    func expectFollowers(of id: ContainerID) {
+        lock.withLock { logFollowers.expect(in: id, at: .now) }
+    }
+
+    /// This daemon starts: whoever follows a log comes again, which matters where it may be trimmed.
+    func expectFollowersAgain(of id: ContainerID) {
+        let reader = LogReader(directory: ContainerPaths(id, configuration).log)
+        let size = LogReader.size(of: "\(reader.directory)/log") ?? 0
+        let isLarge =
+            size > configuration.logSegmentSizeBytesMax || !reader.segments.rotated.isEmpty
+        guard isLarge || !reader.hasEnded else { return }
+        lock.withLock {
+            logFollowers.expect(in: id, at: .now)
+            logFollowers.note(id, isLarge: isLarge)
+        }
+    }
+
+    // MARK: Rotation
+
+    /// Looks after all logs now and then: whatever was missed is made up for.
+    func startRotating() {
+        let timer = DispatchSource.makeTimerSource(queue: rotation)
+        timer.schedule(deadline: .now() + 1, repeating: 1)
+        timer.setEventHandler { [weak self] in self?.rotateLogs() }
+        timer.resume()
+        rotationTimer = timer
+    }
+
+    private func rotateLogs() {
+        let running = lock.withLock { entries.filter { $0.value.isStarted && !$0.value.hasEnded } }
+        for id in running.keys.sorted() { rotateIfLarge(id) }
+        for id in lock.withLock({ logFollowers.expire(at: .now) }) { trim(id) }
+    }
+
+    /// Rotates a log that has grown too large; the monitor opens a new file on request.
+    private func rotateIfLarge(_ id: ContainerID) {
+        let paths = ContainerPaths(id, configuration)
+        guard let entry = entry(id), !entry.hasEnded else { return }
+        // Once the program is gone its monitor hears no request, and notes the end only when nothing comes
+        // for a moment: what was left behind may write on and on, and ends here.
+        if let program = entry.program, Glibc.kill(program, 0) != 0, errno == ESRCH {
+            sandbox(of: paths)?.kill()
+            return
+        }
+        guard let size = LogReader.size(of: "\(paths.log)/log"),
+            size > configuration.logSegmentSizeBytesMax
+        else { return }
+        let control = open("\(paths.bundle)/ctl", O_WRONLY | O_NONBLOCK | O_CLOEXEC)
+        guard control >= 0 else { return }
+        defer { close(control) }
+        // The monitor dies when it can't make its next file, which it opens by this name: it finds one.
+        // Without it, on a disk that takes in no more files, the log is kept within its bound as it is.
+        let next = open("\(paths.log)/log.tmp", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
+        guard next >= 0 else { return trim(id) }
+        close(next)
+        let segment = LogReader(directory: paths.log).segments.current
+        let rotated = "\(paths.log)/log.\(segment)"
+        guard rename("\(paths.log)/log", rotated) == 0 else { return }
+        let request = Array("2 0 0\n".utf8)
+        // The monitor may end just now.
+        magpie_block_broken_pipes()
+        guard write(control, request, request.count) == request.count else {
+            // The monitor was not told, and writes on into the old file.
+            rename(rotated, "\(paths.log)/log")
+            return
+        }
+        trim(id)
+    }
+
+    /// Removes what is more than a log may hold, oldest first.
+    ///
+    /// What somebody has yet to read stays, as long as that has a bound of its own and the disk room.
+    func trim(_ id: ContainerID) {
+        let reader = LogReader(directory: ContainerPaths(id, configuration).log)
+        let segments = reader.segments
+        // The one that the monitor writes has its room beside the others, unless it has outgrown that.
+        let size = LogReader.size(of: reader.path(of: segments.current, in: segments)) ?? 0
+        let isWritten =
+            entry(id)?.hasEnded == false && size <= configuration.logSegmentSizeBytesMax
+        let files = (segments.rotated + (isWritten ? [] : [segments.current])).map { segment in
+            let path = reader.path(of: segment, in: segments)
+            return (segment: segment, path: path, sizeBytes: LogReader.size(of: path) ?? 0)
+        }
+        let usual =
+            configuration.logSizeBytesMax - (isWritten ? configuration.logSegmentSizeBytesMax : 0)
+        var left = usual
+        if let place = lock.withLock({ logFollowers.place(in: id, at: .now) }) {
+            let unread = files.reduce(0) { $0 + ($1.segment < place.segment ? 0 : $1.sizeBytes) }
+            if unread > left, hasRoomForUnread {
+                left = max(left, min(unread, configuration.logUnreadSizeBytesMax))
+            }
+        }
+        lock.withLock { logFollowers.note(id, isLarge: left > usual) }
+        for file in files.reversed() {
+            if left == 0 {
+                Files.remove(file.path)
+            } else if file.sizeBytes > left {
+                // One that grew while nobody rotated it: its head becomes a hole.
+                magpie_punch_hole(file.path, file.sizeBytes - left)
+                left = 0
+            } else {
+                left -= file.sizeBytes
+            }
+        }
+    }
+
+    /// Whether the disk can hold output that is only kept until it was read.
+    private var hasRoomForUnread: Bool {
+        let left = DiskRoom(of: configuration.dataDirectory)?.sizeBytes ?? 0
+        return left >= RunnerConfiguration.logRoomBytesMin
+    }
+}

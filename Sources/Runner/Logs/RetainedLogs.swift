@@ -1,0 +1,40 @@
+import Model
+import Synchronization
+
+/// The containers whose logs, or copies of logs, are on this node, indexed by task.
+///
+/// The task table lists only a task's newest attempts, so without this index the logs of older
+/// attempts would never be removed.
+final class RetainedLogs: Sendable {
+    /// How many attempts of a task keep their logs here: as many as its record shows
+    /// (`TaskRecord.Rows`).
+    static let attemptsMax = 16
+
+    private let tokens = Mutex<[TaskID: [FencingToken]]>([:])
+
+    /// Takes note of an attempt's log.
+    ///
+    /// - Returns: The oldest attempt of the task when there are too many now; it is forgotten.
+    func add(_ id: ContainerID) -> ContainerID? {
+        tokens.withLock { tokens in
+            var known = tokens[id.task] ?? []
+            guard !known.contains(id.token) else { return nil }
+            known.append(id.token)
+            known.sort()
+            let isFull = known.count > RetainedLogs.attemptsMax
+            let oldest = isFull ? known.removeFirst() : nil
+            tokens[id.task] = known
+            return oldest.map { ContainerID(task: id.task, token: $0) }
+        }
+    }
+
+    /// Forgets an attempt's log, and those of earlier attempts of the task; returns the earlier ones.
+    func remove(upTo id: ContainerID) -> [ContainerID] {
+        tokens.withLock { tokens in
+            guard let known = tokens[id.task] else { return [] }
+            let later = known.filter { $0 > id.token }
+            tokens[id.task] = later.isEmpty ? nil : later
+            return known.filter { $0 < id.token }.map { ContainerID(task: id.task, token: $0) }
+        }
+    }
+}
