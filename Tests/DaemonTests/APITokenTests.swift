@@ -15,90 +15,90 @@ import Testing
         Array(repeating: 0, count: 30) + [UInt8(number >> 8), UInt8(number & 0xFF)]
     }
 
-    private func book(
+    private func store(
         _ count: Int, lifetime: Duration = .seconds(60)
-    ) throws -> (APITokenBook, [String]) {
-        var book = APITokenBook()
+    ) throws -> (APITokenStore, [String]) {
+        var store = APITokenStore()
         let texts = try (0..<count).map { number in
-            try book.make(
+            try store.make(
                 .read, until: APITokenTests.now + lifetime, secret: APITokenTests.secret(number),
                 at: APITokenTests.now
             ).text
         }
-        return (book, texts)
+        return (store, texts)
     }
 
     @Test func `a token is good until it expires, and no other text is`() throws {
-        let (book, texts) = try book(2)
+        let (store, texts) = try store(2)
         let now = APITokenTests.now
-        #expect(book.check(texts[0], at: now) == .good(book.records[0]))
-        #expect(book.check(texts[1], at: now + .milliseconds(59_999)) == .good(book.records[1]))
-        #expect(book.check(texts[1], at: now + .seconds(60)) == .expired(book.records[1]))
+        #expect(store.check(texts[0], at: now) == .good(store.records[0]))
+        #expect(store.check(texts[1], at: now + .milliseconds(59_999)) == .good(store.records[1]))
+        #expect(store.check(texts[1], at: now + .seconds(60)) == .expired(store.records[1]))
         for wrong in ["", "x", String(texts[0].dropLast()), texts[0] + "0", texts[0].uppercased()] {
-            #expect(book.check(wrong, at: now) == .unknown)
+            #expect(store.check(wrong, at: now) == .unknown)
         }
     }
 
     @Test func `a token that was taken back is good no more`() throws {
-        var (book, texts) = try book(2)
-        try book.revoke(book.records[0].name)
-        #expect(book.check(texts[0], at: APITokenTests.now) == .revoked(book.records[0]))
-        #expect(book.check(texts[1], at: APITokenTests.now) == .good(book.records[1]))
-        #expect(throws: APITokenBook.Failure.unknown) { try book.revoke("") }
-        #expect(throws: APITokenBook.Failure.unknown) { try book.revoke("zz") }
+        var (store, texts) = try store(2)
+        try store.revoke(store.records[0].name)
+        #expect(store.check(texts[0], at: APITokenTests.now) == .revoked(store.records[0]))
+        #expect(store.check(texts[1], at: APITokenTests.now) == .good(store.records[1]))
+        #expect(throws: APITokenStore.Failure.unknown) { try store.revoke("") }
+        #expect(throws: APITokenStore.Failure.unknown) { try store.revoke("zz") }
     }
 
     @Test
     func `no more tokens are kept than may be; those that expire or were taken back make room`()
         throws
     {
-        var (book, _) = try book(APITokenBook.recordsMax)
+        var (store, _) = try store(APITokenStore.recordsMax)
         func make(at now: WallTime) throws {
-            _ = try book.make(
+            _ = try store.make(
                 .read, until: now + .seconds(60), secret: APITokenTests.secret(5_000), at: now)
         }
-        #expect(throws: APITokenBook.Failure.full) { try make(at: APITokenTests.now) }
-        let third = book.records[2].name
-        try book.revoke(third)
+        #expect(throws: APITokenStore.Failure.full) { try make(at: APITokenTests.now) }
+        let third = store.records[2].name
+        try store.revoke(third)
         try make(at: APITokenTests.now)
-        #expect(book.records.count == APITokenBook.recordsMax)
-        #expect(!book.records.contains { $0.name == third })
-        #expect(throws: APITokenBook.Failure.full) { try make(at: APITokenTests.now) }
+        #expect(store.records.count == APITokenStore.recordsMax)
+        #expect(!store.records.contains { $0.name == third })
+        #expect(throws: APITokenStore.Failure.full) { try make(at: APITokenTests.now) }
         try make(at: APITokenTests.now + .seconds(60))
-        #expect(book.records.count == 1)
+        #expect(store.records.count == 1)
     }
 
     @Test func `the file holds no token, nobody else can read it, and it is read again`() throws {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-tokens-\(UUID())"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: folder) }
-        let desk = try APITokenDesk(dataDirectory: folder)
-        let (text, record) = try desk.make(.submit, lifetime: .seconds(60))
+        let service = try APITokenService(dataDirectory: folder)
+        let (text, record) = try service.make(.submit, lifetime: .seconds(60))
         let file = "\(folder)/\(DataDirectory.apiTokensName)"
         let content = try String(contentsOfFile: file, encoding: .utf8)
-        #expect(!content.contains(text.dropFirst(APITokenBook.prefix.count)))
+        #expect(!content.contains(text.dropFirst(APITokenStore.prefix.count)))
         let mode = try FileManager.default.attributesOfItem(atPath: file)[.posixPermissions]
         #expect(mode as? Int == 0o600)
-        let again = try APITokenDesk(dataDirectory: folder)
+        let again = try APITokenService(dataDirectory: folder)
         #expect(try again.holder("Bearer \(text)", from: nil) == record)
         try again.revoke(record.name)
         #expect(throws: AccessDenied.self) {
-            try APITokenDesk(dataDirectory: folder).holder("bearer \(text)", from: nil)
+            try APITokenService(dataDirectory: folder).holder("bearer \(text)", from: nil)
         }
         try "garbage".write(toFile: file, atomically: true, encoding: .utf8)
-        #expect(throws: StartFailure.self) { try APITokenDesk(dataDirectory: folder) }
+        #expect(throws: StartFailure.self) { try APITokenService(dataDirectory: folder) }
     }
 
     @Test func `a token that was taken back stays so after a power cut`() throws {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-tokens-\(UUID())"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: folder) }
-        let desk = try APITokenDesk(dataDirectory: folder)
-        let (_, record) = try desk.make(.admin, lifetime: .seconds(60))
+        let service = try APITokenService(dataDirectory: folder)
+        let (_, record) = try service.make(.admin, lifetime: .seconds(60))
         let watch = inotify_init1(Int32(IN_CLOEXEC | IN_NONBLOCK))
         defer { close(watch) }
         #expect(inotify_add_watch(watch, folder, UInt32(IN_MOVED_TO | IN_OPEN)) >= 0)
-        try desk.revoke(record.name)
+        try service.revoke(record.name)
         // Only who opens the directory can sync it, and that must come after the new name.
         var steps: [String] = []
         var buffer = [UInt8](repeating: 0, count: 4_096)
@@ -143,14 +143,14 @@ import Testing
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-tokens-\(UUID())"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: folder) }
-        let desk = try APITokenDesk(dataDirectory: folder)
-        let (spent, record) = try desk.make(.read, lifetime: .seconds(60))
-        let (good, _) = try desk.make(.read, lifetime: .seconds(60))
-        try desk.revoke(record.name)
+        let service = try APITokenService(dataDirectory: folder)
+        let (spent, record) = try service.make(.read, lifetime: .seconds(60))
+        let (good, _) = try service.make(.read, lifetime: .seconds(60))
+        try service.revoke(record.name)
         for _ in 0...WrongTokenLimiter.wrongMax {
-            #expect(throws: AccessDenied.self) { try desk.holder("Bearer \(spent)", from: nil) }
+            #expect(throws: AccessDenied.self) { try service.holder("Bearer \(spent)", from: nil) }
         }
-        #expect(try desk.holder("Bearer \(good)", from: nil).role == .read)
+        #expect(try service.holder("Bearer \(good)", from: nil).role == .read)
     }
 
     @Test(arguments: [

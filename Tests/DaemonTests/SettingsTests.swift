@@ -106,7 +106,7 @@ import Testing
         let readers: [(String, () throws -> Void)] = [
             ("node.key", { _ = try keys.seed() }),
             ("node.key.next", { _ = try keys.drawNextKey() }),
-            (DataDirectory.apiTokensName, { _ = try APITokenDesk(dataDirectory: path) }),
+            (DataDirectory.apiTokensName, { _ = try APITokenService(dataDirectory: path) }),
             (
                 DataDirectory.apiCertificateName,
                 { _ = try APICertificate.own(in: path, name: "alone", at: address) }
@@ -225,7 +225,7 @@ extension DataDirectoryTests {
             "api": ["127.0.0.1:8080"], "no-tasks": ["true"],
             "image-max": ["64M"],
         ])
-        #expect(settings.imageSizeBytesMax == ImageUpkeep.limitBytesMin)
+        #expect(settings.imageSizeBytesMax == ImagePruner.limitBytesMin)
         #expect(settings.capacity == Resources(cpuMillis: 1_500, memoryBytes: 1 << 30))
         #expect(settings.labels == ["a=2", "z=1"])
         #expect(settings.api == PeerAddress("127.0.0.1:8080"))

@@ -19,7 +19,7 @@ import Runner
 struct TestAPI: Sendable {
     let base: String
     let driver: NodeDriver
-    let tokens: APITokenDesk
+    let tokens: APITokenService
     let http: HTTPClient
 
     struct Answer: Sendable {
@@ -62,12 +62,12 @@ struct TestAPI: Sendable {
         try await driver.start(try node(store, transport.address, seed, profile), store: store)
         try await withThrowingTaskGroup(of: Void.self) { group in
             let (ports, opened) = AsyncStream<Int>.makeStream()
-            let tokens = try APITokenDesk(dataDirectory: folder)
-            let door = isSecure ? APIDoor.tls(try certificate(in: folder)) : .openLoopback
+            let tokens = try APITokenService(dataDirectory: folder)
+            let listener = isSecure ? APIListener.tls(try certificate(in: folder)) : .openLoopback
             // A closed port: no test may reach for a public registry.
             guard let registry = RegistryHost("127.0.0.1:1") else { throw CancellationError() }
             let server = APIServer(
-                driver: driver, tokens: tokens, defaultRegistry: registry, door: door)
+                driver: driver, tokens: tokens, defaultRegistry: registry, listener: listener)
             group.addTask {
                 try await server.run(
                     on: .hostname("127.0.0.1", port: 0), logger: logger

@@ -124,11 +124,11 @@ struct DaemonSettings {
         }
         imageSizeBytesMax = try DaemonSettings.reading("--image-max") {
             try last("image-max").map { (text) throws(InvalidInput) in try Quantities.bytes(text) }
-                ?? ImageUpkeep.limitBytesUsual
+                ?? ImagePruner.limitBytesUsual
         }
-        guard imageSizeBytesMax >= ImageUpkeep.limitBytesMin else {
+        guard imageSizeBytesMax >= ImagePruner.limitBytesMin else {
             throw StartFailure(
-                "--image-max: images have \(ImageUpkeep.limitBytesMin >> 20) MiB at least")
+                "--image-max: images have \(ImagePruner.limitBytesMin >> 20) MiB at least")
         }
         defaultRegistry = try last("default-registry").map(DaemonSettings.registry) ?? .dockerHub
         capacity = try DaemonSettings.capacity(cpus: last("cpus"), memory: last("memory"))

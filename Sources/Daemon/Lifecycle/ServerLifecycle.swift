@@ -10,12 +10,12 @@ import NodeIO
 /// The time in which a daemon serves clients: from open sockets to a signal.
 ///
 /// The sockets come first, so that a port that is taken is found out before the node begins to live.
-struct Serving: Sendable {
+struct ServerLifecycle: Sendable {
     let settings: DaemonSettings
     /// The path of the local socket.
     let socket: String
     let driver: NodeDriver
-    let tokens: APITokenDesk
+    let tokens: APITokenService
     /// Where others reach this node.
     let advertise: PeerAddress
     /// What the API shows over TCP; `nil` without TLS.
@@ -33,11 +33,11 @@ struct Serving: Sendable {
         announce: @escaping @Sendable (_ api: String) async -> Void, end: () async -> Void
     ) async throws {
         unlink(socket)
-        let doors = Doors(settings.api == nil ? 1 : 2)
+        let listeners = ListenerBarrier(settings.api == nil ? 1 : 2)
         try await withThrowingTaskGroup(of: Void.self) { group in
-            open(doors, logger, in: &group)
+            open(listeners, logger, in: &group)
             group.addTask {
-                guard let ports = await doors.allOpen() else { return }
+                guard let ports = await listeners.allOpen() else { return }
                 try await begin()
                 // Whoever reads that it is ready may end it at once.
                 let signals = await Signals.caught([SIGTERM, SIGINT])
@@ -52,7 +52,7 @@ struct Serving: Sendable {
             await end()
             unlink(socket)
             group.cancelAll()
-            Serving.limitLinger(after: first)
+            ServerLifecycle.limitLinger(after: first)
             while let result = await group.nextResult() { _ = result }
             if case .failure(let error) = first { throw error }
         }
@@ -72,7 +72,8 @@ struct Serving: Sendable {
     }
 
     private func open(
-        _ doors: Doors, _ logger: Logger, in group: inout ThrowingTaskGroup<Void, any Error>
+        _ listeners: ListenerBarrier, _ logger: Logger,
+        in group: inout ThrowingTaskGroup<Void, any Error>
     ) {
         var server = APIServer(
             driver: driver, tokens: tokens, defaultRegistry: settings.defaultRegistry)
@@ -88,24 +89,25 @@ struct Serving: Sendable {
         quiet.logLevel = .critical
         let serverLogger = quiet
         group.addTask {
-            try await Serving.naming("the socket \(socket)", remedy: "check its directory") {
+            try await ServerLifecycle.naming("the socket \(socket)", remedy: "check its directory")
+            {
                 let descriptor = try LocalSocket.listen(at: socket)
-                doors.opened(nil)
+                listeners.opened(nil)
                 try await LocalSocket.waitForClient(of: descriptor)
                 try await local.run(on: .descriptor(descriptor), logger: serverLogger) { _ in }
             }
         }
         guard let api = settings.api else { return }
-        server.door = certificate.map { .tls($0) } ?? .openLoopback
+        server.listener = certificate.map { .tls($0) } ?? .openLoopback
         let remote = server
         group.addTask {
-            try await Serving.naming(
+            try await ServerLifecycle.naming(
                 "--api \(api)", remedy: "stop the program that has it, or choose another port"
             ) {
                 try await remote.run(
                     on: .hostname(api.host, port: Int(api.port)), logger: serverLogger
                 ) { port in
-                    doors.opened(PeerAddress(ip: api.ip, port: UInt16(port ?? Int(api.port))))
+                    listeners.opened(PeerAddress(ip: api.ip, port: UInt16(port ?? Int(api.port))))
                 }
             }
         }
@@ -148,7 +150,7 @@ struct Serving: Sendable {
 }
 
 /// Counts the sockets that have been opened.
-struct Doors: Sendable {
+struct ListenerBarrier: Sendable {
     private let count: Int
     private let stream: AsyncStream<PeerAddress?>
     private let continuation: AsyncStream<PeerAddress?>.Continuation

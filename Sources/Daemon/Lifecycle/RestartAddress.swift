@@ -3,12 +3,12 @@ import Logging
 import Model
 import NodeIO
 
-/// The IP address of a member that starts again, listens on all addresses, and was not told which of them
-/// others are to use.
+/// The IP address that a restarted member advertises when it listens on all addresses and has no
+/// `--advertise`.
 ///
-/// The route that leads out may belong to another network than the cluster's, and a machine may get its
-/// addresses after the daemon has started: what the others know already comes first.
-enum AddressAgain: Equatable {
+/// The default route may belong to another network than the cluster's, and a machine may get its
+/// addresses after the daemon has started. So the address that the other members know is preferred.
+enum RestartAddress: Equatable {
     /// The others know it, and the machine has it.
     case same([UInt8])
     /// The machine does not have the one that the others know; this one leads to them.
@@ -58,8 +58,8 @@ enum AddressAgain: Equatable {
     ///
     /// - Throws: `StartFailure` when others could not reach the node by any.
     static func ip(_ known: KnownAddresses, isIPv6: Bool, logger: Logger) async throws -> [UInt8]? {
-        func look() -> AddressAgain {
-            AddressAgain(
+        func look() -> RestartAddress {
+            RestartAddress(
                 known, isIPv6: isIPv6, isOwn: DaemonSettings.isOwn, source: DaemonSettings.source)
         }
         var found = look()

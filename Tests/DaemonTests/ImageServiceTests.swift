@@ -7,10 +7,10 @@ import Testing
 @testable import Daemon
 
 /// What a node takes in of images at a time.
-struct ImageDeskTests {
+struct ImageServiceTests {
     @Test func `of one manifest too many the longest unused one begins anew`() async throws {
-        let bench = try DeskBench()
-        let images = (0...ImageDesk.incomingMax).map { ImageDigest(of: [UInt8($0)]) }
+        let bench = try ImageServiceFixture()
+        let images = (0...ImageService.incomingMax).map { ImageDigest(of: [UInt8($0)]) }
         for image in images.dropLast() {
             #expect(await bench.write(to: image, of: image, from: 0) == .stored(next: 3))
         }
@@ -18,21 +18,21 @@ struct ImageDeskTests {
         for image in images.dropLast() {
             #expect(await bench.write(to: image, of: image, from: 3) == .stored(next: 6))
         }
-        let one = images[ImageDesk.incomingMax]
+        let one = images[ImageService.incomingMax]
         #expect(await bench.write(to: one, of: one, from: 0) == .stored(next: 3))
         #expect(await bench.write(to: images[1], of: images[1], from: 6) == .stored(next: 9))
         #expect(await bench.write(to: images[0], of: images[0], from: 6) == .stored(next: 0))
     }
 
     @Test func `of one blob too many the longest unused one is free for others`() async throws {
-        let bench = try DeskBench()
-        let blobs = (0...ImageDesk.incomingMax).map { ImageDigest(of: [UInt8($0)]) }
+        let bench = try ImageServiceFixture()
+        let blobs = (0...ImageService.incomingMax).map { ImageDigest(of: [UInt8($0)]) }
         let image = try await bench.receive(manifestOf: blobs)
         for blob in blobs.dropLast() {
             #expect(await bench.write(to: blob, of: image, from: 0) == .stored(next: 3))
         }
         for blob in blobs.dropLast() { #expect(await !bench.isFree(blob, of: image)) }
-        let one = blobs[ImageDesk.incomingMax]
+        let one = blobs[ImageService.incomingMax]
         #expect(await bench.write(to: one, of: image, from: 0) == .stored(next: 3))
         #expect(await bench.isFree(blobs[0], of: image))
         for blob in blobs.dropFirst() { #expect(await !bench.isFree(blob, of: image)) }
@@ -42,7 +42,7 @@ struct ImageDeskTests {
     }
 
     @Test func `images that share a blob take it in together`() async throws {
-        let bench = try DeskBench()
+        let bench = try ImageServiceFixture()
         let content = (0..<100).map { UInt8($0) }
         let blob = ImageDigest(of: content)
         let images = try await bench.receive(imagesWith: blob)
@@ -54,7 +54,7 @@ struct ImageDeskTests {
     }
 
     @Test func `a damaged blob that images share begins anew for the others`() async throws {
-        let bench = try DeskBench()
+        let bench = try ImageServiceFixture()
         let blob = ImageDigest(of: [1])
         let images = try await bench.receive(imagesWith: blob)
         let damaged = [UInt8](repeating: 0, count: 100)
@@ -64,16 +64,16 @@ struct ImageDeskTests {
     }
 }
 
-/// A desk with a store in a directory of its own.
-private final class DeskBench: Sendable {
-    let desk: ImageDesk
+/// A service with a store in a directory of its own.
+private final class ImageServiceFixture: Sendable {
+    let service: ImageService
     private let folder: String
 
     init() throws {
-        folder = FileManager.default.temporaryDirectory.path + "/magpie-desk-\(UUID())"
+        folder = FileManager.default.temporaryDirectory.path + "/magpie-service-\(UUID())"
         try FileManager.default.createDirectory(
             atPath: folder, withIntermediateDirectories: true)
-        desk = ImageDesk(store: try ImageStore(directory: "\(folder)/images"))
+        service = ImageService(store: try ImageStore(directory: "\(folder)/images"))
     }
 
     deinit { try? FileManager.default.removeItem(atPath: folder) }
@@ -84,7 +84,7 @@ private final class DeskBench: Sendable {
         from offset: UInt64
     ) async -> ImageWriteResult? {
         let chunk = ImageChunk(offset: offset, bytes: bytes, totalBytes: 100)
-        let event = await desk.perform(.write(image: image, part: part, chunk))
+        let event = await service.perform(.write(image: image, part: part, chunk))
         guard case .written(image, part, let result) = event else { return nil }
         return result
     }
@@ -105,7 +105,7 @@ private final class DeskBench: Sendable {
     /// Has the store know as many images with this layer as parts are taken in at a time.
     func receive(imagesWith layer: ImageDigest) async throws -> [ImageDigest] {
         var images: [ImageDigest] = []
-        for index in 0..<ImageDesk.incomingMax {
+        for index in 0..<ImageService.incomingMax {
             let other = ImageDigest(of: [UInt8(index), 0])
             images.append(try await receive(manifestOf: [layer, other]))
         }
@@ -123,12 +123,12 @@ private final class DeskBench: Sendable {
                 + #""mediaType":"application/vnd.oci.image.config.v1+json","digest":"\#(config)","#
                 + #""size":100},"layers":[\#(described.joined(separator: ","))]}"#).utf8)
         let image = ImageDigest(of: manifest)
-        try await desk.store.receive(manifest: manifest, of: image)
+        try await service.store.receive(manifest: manifest, of: image)
         return image
     }
 
     /// Whether somebody else may take a blob in.
     func isFree(_ blob: ImageDigest, of image: ImageDigest) async -> Bool {
-        (try? await desk.store.writer(for: blob, of: image)) != nil
+        (try? await service.store.writer(for: blob, of: image)) != nil
     }
 }

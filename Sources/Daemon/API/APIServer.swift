@@ -17,11 +17,11 @@ import Runner
 /// The HTTP API of one node, on the local socket and, when asked for, over TCP.
 struct APIServer: Sendable {
     let driver: NodeDriver
-    let tokens: APITokenDesk
+    let tokens: APITokenService
     /// The registry for short image names.
     let defaultRegistry: RegistryHost
     /// How requests to this server come in.
-    var door = APIDoor.socket
+    var listener = APIListener.socket
     /// What who asks may do; `nil` where anybody may ask.
     var caller: AccessView?
     /// Where the node's API speaks TLS, and with which certificate.
@@ -53,11 +53,11 @@ struct APIServer: Sendable {
         ready: @escaping @Sendable (_ port: Int?) -> Void
     ) async throws {
         let router = Router(context: APIContext.self)
-        router.add(middleware: APIGate(door: door))
+        router.add(middleware: APIMiddleware(listener: listener))
         for route in APIServer.routes {
             router.on(RouterPath(route.path), method: route.method) { request, context in
                 var server = self
-                server.caller = try door.admit(
+                server.caller = try listener.admit(
                     request, from: context.source, needs: route.least, tokens)
                 return try await route.answer(
                     server, request, context.parameters.get("id") ?? "")
@@ -66,7 +66,7 @@ struct APIServer: Sendable {
         let channel = HTTP1Channel(
             responder: APIServer.responder(router.buildResponder(), logger),
             configuration: HTTP1Channel.Configuration(idleTimeout: APIServer.idleMax))
-        guard case .tls(let certificate) = door else {
+        guard case .tls(let certificate) = listener else {
             return try await serve(channel, on: place, logger, ready)
         }
         let secured = try TLSChannel(channel, tlsConfiguration: certificate.configuration)

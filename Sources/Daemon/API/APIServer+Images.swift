@@ -38,7 +38,7 @@ extension APIServer {
         let names = try await driver.read { node in
             node.imageNames.map { ($0.name, $0.entry) }
         }
-        let here = try await imageWork { try await $0.desk.store.list() }
+        let here = try await imageWork { try await $0.service.store.list() }
         let complete = Set(here.filter(\.isComplete).map(\.digest))
         return try json(
             names.compactMap { name, entry in
@@ -114,7 +114,7 @@ extension APIServer {
         access.defaultRegistry = defaultRegistry
         let pull = { @Sendable [access] (monitor: PullMonitor) async throws -> ImageView in
             let image = try await imageWork { work in
-                try await work.desk.store.pull(
+                try await work.service.store.pull(
                     reference, access: access, as: name, monitor: monitor)
             }
             return try await announce(image, as: name)
@@ -128,9 +128,9 @@ extension APIServer {
     /// Tells the cluster, once all of the image is on this node's disk, and waits for a second copy.
     private func announce(_ image: ImageDigest, as name: ImageName) async throws -> ImageView {
         // Until then nobody but this request needs it.
-        try await imageWork { try await $0.desk.store.hold(image) }
+        try await imageWork { try await $0.service.store.hold(image) }
         defer { driver.images.store.letGo(image) }
-        let here = try await imageWork { try await $0.desk.store.list() }
+        let here = try await imageWork { try await $0.service.store.list() }
         let sizeBytes = here.first { $0.digest == image }?.sizeBytes ?? 0
         _ = try await ask(.nameImage(name, image, sizeBytes: sizeBytes))
         let entry = try await driver.read { $0.image(named: name) }
@@ -150,10 +150,10 @@ extension APIServer {
 
     /// Works on the store; its errors become the API's.
     private func imageWork<Value>(
-        _ body: (ImageUpkeep) async throws -> Value
+        _ body: (ImagePruner) async throws -> Value
     ) async throws -> Value {
         do {
-            return try await body(ImageUpkeep(desk: driver.images, driver: driver))
+            return try await body(ImagePruner(service: driver.images, driver: driver))
         } catch let error as ImageError {
             throw Refusal(APIServer.code(of: error), error.description)
         }

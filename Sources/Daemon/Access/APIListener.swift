@@ -5,25 +5,26 @@ import Model
 import NIOCore
 import NodeIO
 
-/// How requests get in, and what who comes that way may do.
-enum APIDoor: Sendable {
-    /// The local socket: who may open the file may do everything.
+/// The kind of socket on which requests arrive, which decides how they are authorized.
+enum APIListener: Sendable {
+    /// The local socket: anyone who can open the file has full access.
     case socket
-    /// Loopback without TLS, for those who have asked for it: anybody on this machine may do
-    /// everything, except web pages.
+    /// Loopback without TLS, by the operator's choice: every local program has full access, except
+    /// web pages.
     case openLoopback
-    /// TLS: who shows a token may do what its role may.
+    /// TLS: a request has the role of its token.
     case tls(APICertificate)
 
-    /// Refuses a request that needs more than its sender may do.
+    /// Rejects a request that needs a higher role than its sender has.
     ///
-    /// - Returns: What its sender may do, and by which token; `nil` when nobody asks for it.
+    /// - Returns: The sender's role and token; `nil` for a route that needs no role.
     func admit(
-        _ request: Request, from source: PeerAddress?, needs role: APIRole?, _ desk: APITokenDesk
+        _ request: Request, from source: PeerAddress?, needs role: APIRole?,
+        _ service: APITokenService
     ) throws(AccessDenied) -> AccessView? {
         guard case .tls = self else { return AccessView(role: .admin) }
         guard let role else { return nil }
-        let record = try desk.holder(request.headers[.authorization], from: source)
+        let record = try service.holder(request.headers[.authorization], from: source)
         guard record.role >= role else { throw .tooLittle(record, needs: role) }
         return AccessView(role: record.role, token: record.name, expires: "\(record.expiry)")
     }

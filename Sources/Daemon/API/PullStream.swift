@@ -57,7 +57,8 @@ struct PullStream: Sendable {
         } catch {
             let refusal =
                 error as? Refusal ?? Refusal(.unavailable, "this node is going down; ask another")
-            let body = ErrorBody(code: APIGate.word(for: refusal.code), message: refusal.message)
+            let body = ErrorBody(
+                code: APIMiddleware.word(for: refusal.code), message: refusal.message)
             return PullFrame(error: body.error)
         }
     }

@@ -2,9 +2,9 @@ import Cluster
 import Model
 import Runner
 
-/// Keeps the image store within the operator's limit, and off what the cluster needs.
-struct ImageUpkeep: Sendable {
-    let desk: ImageDesk
+/// Keeps the image store within `--image-max` by removing images that the cluster does not need.
+struct ImagePruner: Sendable {
+    let service: ImageService
     let driver: NodeDriver
 
     /// How much the images of a node take on its disk unless the operator says otherwise, in bytes.
@@ -18,8 +18,8 @@ struct ImageUpkeep: Sendable {
     func run(limitBytes: UInt64, notice: @Sendable (String) -> Void) async {
         while !Task.isCancelled {
             do {
-                try await Task.sleep(for: ImageUpkeep.interval)
-                guard try await desk.store.sizeBytes() > limitBytes else { continue }
+                try await Task.sleep(for: ImagePruner.interval)
+                guard try await service.store.sizeBytes() > limitBytes else { continue }
                 let removal = try await prune(limitBytes: limitBytes)
                 if removal.sizeBytesAfter > limitBytes {
                     notice(
@@ -36,7 +36,7 @@ struct ImageUpkeep: Sendable {
 
     /// Removes what nobody needs here until no more than `limitBytes` are left.
     func prune(limitBytes: UInt64) async throws -> ImageStore.Removal {
-        let removal = try await desk.store.prune(
+        let removal = try await service.store.prune(
             keeping: try await needed(), limitBytes: limitBytes)
         driver.dropped(removal.images)
         return removal
@@ -44,12 +44,12 @@ struct ImageUpkeep: Sendable {
 
     /// Takes this node's own note of a name away; the image goes by and by, when nobody needs it.
     func forget(_ name: ImageName) async throws {
-        let removal = try await desk.store.remove(name, keeping: try await needed())
+        let removal = try await service.store.remove(name, keeping: try await needed())
         driver.dropped(removal?.images ?? [])
     }
 
     private func needed() async throws -> Set<ImageDigest> {
-        let images = try await desk.store.list().map(\.digest)
+        let images = try await service.store.list().map(\.digest)
         return try await driver.read { node in node.needed(of: images) }
     }
 }

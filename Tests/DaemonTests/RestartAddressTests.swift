@@ -5,7 +5,7 @@ import Testing
 @testable import Daemon
 
 /// Which address a member has after a restart, by what the machine has then.
-@Suite struct AddressAgainTests {
+@Suite struct RestartAddressTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let testDescription: String
         /// Where the disk says that the node is, and that the others are.
@@ -13,7 +13,7 @@ import Testing
         var others: [String] = ["10.0.0.1"]
         /// The machine's addresses, by what is reached from each.
         var routes: [String: String] = [:]
-        let expected: AddressAgain
+        let expected: RestartAddress
     }
 
     private static func ip(_ host: String) -> [UInt8] {
@@ -52,14 +52,14 @@ import Testing
     @Test(arguments: rows)
     func `the address that others know comes first, then the way to them`(row: Row) {
         func address(_ host: String) -> PeerAddress {
-            PeerAddress(ip: AddressAgainTests.ip(host), port: 7_946)
+            PeerAddress(ip: RestartAddressTests.ip(host), port: 7_946)
         }
         let routes = Dictionary(
             uniqueKeysWithValues: row.routes.map {
-                (AddressAgainTests.ip($0.key), AddressAgainTests.ip($0.value))
+                (RestartAddressTests.ip($0.key), RestartAddressTests.ip($0.value))
             })
         let known = KnownAddresses(own: row.own.map(address), others: row.others.map(address))
-        let found = AddressAgain(
+        let found = RestartAddress(
             known, isIPv6: false, isOwn: { routes.values.contains($0) }, source: { routes[$0] })
         #expect(found == row.expected)
     }

@@ -19,7 +19,7 @@ final class NodeDriver: @unchecked Sendable {
     private let runner: ContainerRunner?
     private let copies: LogCopyStore
     /// This node's images.
-    let images: ImageDesk
+    let images: ImageService
     let dataDirectory: String
     let logger: Logger
     private var store: DurableStore?
@@ -63,7 +63,7 @@ final class NodeDriver: @unchecked Sendable {
         loop: any EventLoop, transport: Transport, runner: ContainerRunner?, images: ImageStore,
         dataDirectory: String, logger: Logger
     ) {
-        self.images = ImageDesk(store: images)
+        self.images = ImageService(store: images)
         self.dataDirectory = dataDirectory
         copies = LogCopyStore(directory: "\(dataDirectory)/log-copies")
         self.loop = loop

@@ -4,10 +4,10 @@ import HTTPTypes
 import Hummingbird
 import Model
 
-/// What every request passes: foreign web pages are kept out, errors become the API's error body.
-struct APIGate: RouterMiddleware {
+/// Rejects requests from web pages, and turns errors into the API's status codes and error body.
+struct APIMiddleware: RouterMiddleware {
     /// How the requests come in.
-    let door: APIDoor
+    let listener: APIListener
 
     func handle(
         _ request: Request, context: APIContext,
@@ -24,7 +24,8 @@ struct APIGate: RouterMiddleware {
             return response
         } catch let refusal as Refusal {
             return try answer(
-                APIGate.status(of: refusal.code), APIGate.word(for: refusal.code), refusal.message)
+                APIMiddleware.status(of: refusal.code), APIMiddleware.word(for: refusal.code),
+                refusal.message)
         } catch let invalid as InvalidInput {
             return try answer(.badRequest, "invalid", invalid.description)
         } catch is CancellationError {
@@ -41,9 +42,9 @@ struct APIGate: RouterMiddleware {
     /// Browsers name the page's origin in everything that could change something, and the name by
     /// which the page reached us in all else. Where a token is needed none has it.
     private func keepPagesOut(_ request: Request) throws {
-        guard case .openLoopback = door else { return }
+        guard case .openLoopback = listener else { return }
         let host = request.head.authority ?? ""
-        guard request.headers[.origin] == nil, APIGate.isLoopback(host) else {
+        guard request.headers[.origin] == nil, APIMiddleware.isLoopback(host) else {
             throw HTTPError(.forbidden)
         }
     }

@@ -2,12 +2,12 @@ import Cluster
 import Model
 import Runner
 
-/// Does what the core asks of this node's image store, one part of an image at a time.
+/// Performs the core's commands on this node's image store, one blob of an image at a time.
 ///
-/// The core waits for each answer before it asks for more of the same image, so that the pieces of one
-/// part arrive here in order. Different images may be under way together, and share parts: whose
-/// pieces fit goes on with such a part, one at a time, and the others learn how far it is.
-actor ImageDesk {
+/// The core waits for each answer before it asks for more of the same image, so the chunks of one
+/// blob arrive in order. Several images may be transferred at once and share blobs. Writers of a shared
+/// blob take turns: a chunk at the right offset is appended, and the other writers are told the offset.
+actor ImageService {
     nonisolated let store: ImageStore
     /// Parts that are coming in, the longest unused one first.
     private var writers: [(part: ImageDigest, writer: BlobWriter)] = []
@@ -69,7 +69,7 @@ actor ImageDesk {
         bytes += chunk.bytes
         guard UInt64(bytes.count) <= ImagePart.manifestSizeBytesMax else { return .corrupt }
         guard UInt64(bytes.count) == chunk.totalBytes else {
-            if manifests.count >= ImageDesk.incomingMax { manifests.removeFirst() }
+            if manifests.count >= ImageService.incomingMax { manifests.removeFirst() }
             manifests.append((image, bytes))
             return .stored(next: UInt64(bytes.count))
         }
@@ -77,7 +77,7 @@ actor ImageDesk {
             try await store.receive(manifest: bytes, of: image)
             return .finished
         } catch {
-            return ImageDesk.result(of: error)
+            return ImageService.result(of: error)
         }
     }
 
@@ -109,7 +109,7 @@ actor ImageDesk {
             try await writer.finish()
             return .finished
         } catch {
-            return ImageDesk.result(of: error)
+            return ImageService.result(of: error)
         }
     }
 
@@ -130,7 +130,7 @@ actor ImageDesk {
     }
 
     private func keep(_ writer: BlobWriter, _ part: ImageDigest) {
-        if writers.count >= ImageDesk.incomingMax { writers.removeFirst() }
+        if writers.count >= ImageService.incomingMax { writers.removeFirst() }
         writers.append((part, writer))
     }
 

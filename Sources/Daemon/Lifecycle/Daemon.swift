@@ -85,23 +85,23 @@ enum Daemon {
         boot.isKeyNew = isKeyNew
         let node = try makeNode(boot, configuration, origin, seeds, settings)
         try checkCluster(node, join)
-        let serving = Serving(
+        let lifecycle = ServerLifecycle(
             settings: settings, socket: directory.socket, driver: driver,
-            tokens: try APITokenDesk(dataDirectory: settings.dataDirectory),
+            tokens: try APITokenService(dataDirectory: settings.dataDirectory),
             advertise: configuration.advertise, certificate: try certificate(settings))
-        let upkeep = ImageUpkeep(desk: driver.images, driver: driver)
+        let pruner = ImagePruner(service: driver.images, driver: driver)
         let imageTask = Task {
-            await upkeep.run(limitBytes: settings.imageSizeBytesMax) { logger.warning("\($0)") }
+            await pruner.run(limitBytes: settings.imageSizeBytesMax) { logger.warning("\($0)") }
         }
         defer { imageTask.cancel() }
         let fresh = directory.fresh
-        try await serving.run(logger: logger) {
+        try await lifecycle.run(logger: logger) {
             fresh?.keep()
             try await driver.start(node, store: store)
             if let entry { try await enter(entry, driver) }
         } announce: {
-            serving.announce(node, configuration, $0)
-            if origin.isFounding { await serving.printJoinLine() }
+            lifecycle.announce(node, configuration, $0)
+            if origin.isFounding { await lifecycle.printJoinLine() }
         } end: {
             await shutDown(driver, transport, store, runner)
         }
@@ -242,7 +242,7 @@ enum Daemon {
         // Of rows that can't be read the node itself will speak.
         if let known = try? KnownAddresses(image, of: NodeKey(seed: try directory.keys.seed())),
             known.own != nil || !known.others.isEmpty,
-            let again = try await AddressAgain.ip(
+            let again = try await RestartAddress.ip(
                 KnownAddresses(own: known.own, others: seeds + known.others), isIPv6: isIPv6,
                 logger: logger)
         {

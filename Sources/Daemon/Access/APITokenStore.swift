@@ -18,8 +18,8 @@ struct APITokenRecord: Codable, Hashable, Sendable {
     var expiry: WallTime { WallTime(milliseconds: expiresAt) }
 }
 
-/// The tokens for the API of one node.
-struct APITokenBook: Codable, Hashable, Sendable {
+/// The API tokens of one node, as a value that is saved as JSON.
+struct APITokenStore: Codable, Hashable, Sendable {
     private(set) var records: [APITokenRecord] = []
 
     /// How many tokens a node keeps.
@@ -52,18 +52,18 @@ struct APITokenBook: Codable, Hashable, Sendable {
     mutating func make(
         _ role: APIRole, until expiry: WallTime, secret: [UInt8], at now: WallTime
     ) throws(Failure) -> (text: String, record: APITokenRecord) {
-        precondition(secret.count == APITokenBook.secretSizeBytes, "a token has 32 random bytes")
+        precondition(secret.count == APITokenStore.secretSizeBytes, "a token has 32 random bytes")
         records.removeAll { $0.expiry <= now }
-        if records.count >= APITokenBook.recordsMax,
+        if records.count >= APITokenStore.recordsMax,
             let spent = records.firstIndex(where: \.isRevoked)
         {
             records.remove(at: spent)
         }
-        guard records.count < APITokenBook.recordsMax else { throw .full }
-        let text = APITokenBook.prefix + APITokenBook.hexadecimal(secret)
-        let hash = APITokenBook.hash(of: text)
+        guard records.count < APITokenStore.recordsMax else { throw .full }
+        let text = APITokenStore.prefix + APITokenStore.hexadecimal(secret)
+        let hash = APITokenStore.hash(of: text)
         let record = APITokenRecord(
-            name: String(hash.prefix(APITokenBook.nameCount)), role: role, hash: hash,
+            name: String(hash.prefix(APITokenStore.nameCount)), role: role, hash: hash,
             expiresAt: expiry.milliseconds)
         records.append(record)
         return (text, record)
@@ -79,7 +79,7 @@ struct APITokenBook: Codable, Hashable, Sendable {
 
     /// What a text is; all records are compared, each in the same time whatever it holds.
     func check(_ text: String, at now: WallTime) -> Verdict {
-        let hash = Array(APITokenBook.hash(of: text).utf8)
+        let hash = Array(APITokenStore.hash(of: text).utf8)
         var match: APITokenRecord?
         for record in records {
             let other = Array(record.hash.utf8)

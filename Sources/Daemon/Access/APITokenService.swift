@@ -5,10 +5,10 @@ import Model
 import NodeIO
 import Synchronization
 
-/// The tokens for a node's API, in memory and in a file that its owner alone can read.
-final class APITokenDesk: Sendable {
+/// Issues, revokes and checks API tokens, and saves them in a file that only its owner can read.
+final class APITokenService: Sendable {
     private struct State {
-        var book = APITokenBook()
+        var store = APITokenStore()
         var limiter = WrongTokenLimiter()
     }
 
@@ -26,65 +26,65 @@ final class APITokenDesk: Sendable {
         var state = State()
         let remedy = "move it away, and make new tokens with 'daemon api-token'"
         if let data = try DataDirectory.read(file, remedy: remedy) {
-            guard let book = try? JSONDecoder().decode(APITokenBook.self, from: data) else {
+            guard let store = try? JSONDecoder().decode(APITokenStore.self, from: data) else {
                 throw StartFailure("\(file): damaged; \(remedy)")
             }
-            state.book = book
+            state.store = store
         }
         self.state = Mutex(state)
     }
 
     /// All tokens that have not expired.
     func records(at now: WallTime) -> [APITokenRecord] {
-        state.withLock { $0.book.records.filter { $0.expiry > now } }
+        state.withLock { $0.store.records.filter { $0.expiry > now } }
     }
 
     /// Makes a token; it is on disk when this returns.
     func make(
         _ role: APIRole, lifetime: Duration
     ) throws -> (text: String, record: APITokenRecord) {
-        guard lifetime > .zero, lifetime <= APITokenDesk.lifetimeMax else {
+        guard lifetime > .zero, lifetime <= APITokenService.lifetimeMax else {
             throw Refusal(.invalid, "a token lives for a second at least, and ten years at most")
         }
         let now = NodeDriver.wallTime
-        let secret = (0..<APITokenBook.secretSizeBytes).map { _ in UInt8.random(in: 0...255) }
-        return try change { book throws(APITokenBook.Failure) in
-            try book.make(role, until: now + lifetime, secret: secret, at: now)
+        let secret = (0..<APITokenStore.secretSizeBytes).map { _ in UInt8.random(in: 0...255) }
+        return try change { store throws(APITokenStore.Failure) in
+            try store.make(role, until: now + lifetime, secret: secret, at: now)
         }
     }
 
     /// Takes back a token; that is on disk when this returns.
     func revoke(_ name: String) throws {
-        try change { book throws(APITokenBook.Failure) in try book.revoke(name) }
+        try change { store throws(APITokenStore.Failure) in try store.revoke(name) }
     }
 
     private func change<Value: Sendable>(
-        _ body: (inout APITokenBook) throws(APITokenBook.Failure) -> Value
+        _ body: (inout APITokenStore) throws(APITokenStore.Failure) -> Value
     ) throws -> Value {
         try state.withLock { state in
-            var book = state.book
+            var store = state.store
             let value: Value
-            do throws(APITokenBook.Failure) {
-                value = try body(&book)
+            do throws(APITokenStore.Failure) {
+                value = try body(&store)
             } catch {
-                throw APITokenDesk.refusal(error)
+                throw APITokenService.refusal(error)
             }
             do {
-                try DataDirectory.write(Array(try JSONEncoder().encode(book)), to: file)
+                try DataDirectory.write(Array(try JSONEncoder().encode(store)), to: file)
             } catch let failure as StartFailure {
                 throw Refusal(.storage, failure.message)
             }
-            state.book = book
+            state.store = store
             return value
         }
     }
 
-    private static func refusal(_ failure: APITokenBook.Failure) -> Refusal {
+    private static func refusal(_ failure: APITokenStore.Failure) -> Refusal {
         switch failure {
         case .full:
             Refusal(
                 .overloaded,
-                "this node has \(APITokenBook.recordsMax) tokens already; take one back with "
+                "this node has \(APITokenStore.recordsMax) tokens already; take one back with "
                     + "'daemon api-token revoke'")
         case .unknown:
             Refusal(.notFound, "there is no such token here; see 'daemon api-token list'")
@@ -101,9 +101,9 @@ final class APITokenDesk: Sendable {
     ) throws(AccessDenied) -> APITokenRecord {
         let words = (header ?? "").split(separator: " ", omittingEmptySubsequences: true)
         guard words.count == 2, words[0].lowercased() == "bearer" else { throw .noToken }
-        let verdict: APITokenBook.Verdict? = state.withLock { state in
+        let verdict: APITokenStore.Verdict? = state.withLock { state in
             guard state.limiter.admits(source, at: now) else { return nil }
-            let verdict = state.book.check(String(words[1]), at: NodeDriver.wallTime)
+            let verdict = state.store.check(String(words[1]), at: NodeDriver.wallTime)
             // Who shows one that has expired does not guess.
             if verdict == .unknown { state.limiter.note(source, at: now) }
             return verdict
