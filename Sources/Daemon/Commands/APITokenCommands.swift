@@ -4,59 +4,71 @@ import NodeIO
 
 extension APIRole: ExpressibleByArgument {}
 
-/// `daemon api-token`: makes, lists and takes back tokens for the HTTP API.
+/// `daemon api-token`: creates, lists and revokes tokens for the HTTP API.
 struct APITokenCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "api-token",
-        abstract: "Print a token with which a client may use this node's API over TCP.",
+        abstract: "Create, list and revoke tokens for this node's HTTP API.",
         discussion: """
-            A token is shown once, and kept as a hash alone; what it is called by goes to standard \
-            error. It is good on the node that made it, at the address of --api. Roles: 'read' sees \
-            tasks with their specs and output, nodes and events; 'submit' may run, call and cancel \
-            tasks too; 'admin' may do everything. The local socket needs no token: who may open \
-            the file may do everything.
+            An API token lets a client use the address given by --api. It is valid only on the \
+            node that created it. The local socket needs no token: anyone who can open it has full \
+            access.
+
+            Each token has one role:
+              read    View tasks with their specs and output, nodes and events.
+              submit  Also run, signal and cancel tasks, exec in them and attach to them.
+              admin   Do everything.
+
+            Without a subcommand, 'daemon api-token' runs 'daemon api-token make'.
             """,
         subcommands: [MakeToken.self, ListTokens.self, RevokeToken.self],
         defaultSubcommand: MakeToken.self)
 
     /// `daemon api-token [make]`.
-    struct MakeToken: ParsableCommand {
+    struct MakeToken: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "make", abstract: "Print a new token (the default).")
+            commandName: "make", abstract: "Create an API token and print it.",
+            discussion: """
+                The token goes to standard output. It is shown once; the node stores only its hash. \
+                Its name and the matching 'client login' command go to standard error.
 
-        @Option(help: "The data directory of the running daemon.") var dataDir: String?
-        @Option(help: "What it allows: read, submit or admin.") var role: APIRole
-        @Option(help: "How long the token is good, such as 24h or 90d.") var ttl = "30d"
+                Example:
+                  daemon api-token make --role submit --ttl 90d
+                """)
 
-        func run() throws {
-            let directory = DaemonOptions.dataDirectory(dataDir)
-            let made = try LocalAPI(dataDirectory: directory).apiToken(role, lifetime: ttl)
+        @OptionGroup var directory: DataDirectoryOption
+        @Option(help: "Role that the token grants.") var role: APIRole
+        @Option(help: ArgumentHelp("Token lifetime, such as 24h or 90d.", valueName: "duration"))
+        var ttl = "30d"
+
+        func run() async throws {
+            let made = try await directory.api.apiToken(role, lifetime: ttl)
             StandardError.line(
-                "token \(made.name), role \(role.rawValue), good for \(ttl); take it back with: "
+                "token \(made.name), role \(role.rawValue), valid for \(ttl); revoke it with: "
                     + "daemon api-token revoke \(made.name)")
             if let address = made.address, let fingerprint = made.fingerprint {
                 StandardError.line(
                     "log in with: client login \(address) --fingerprint \(fingerprint)")
             } else {
                 StandardError.line(
-                    "this daemon's API is not on TCP with TLS: start it with --api HOST:PORT")
+                    "this daemon does not serve its API over TLS; restart it with --api HOST:PORT")
             }
             print(made.token)
         }
     }
 
     /// `daemon api-token list`.
-    struct ListTokens: ParsableCommand {
+    struct ListTokens: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
-            abstract: "List the tokens of this node that have not expired, without their secrets.")
+            abstract: "List this node's unexpired API tokens.",
+            discussion: "Shows each token's name, expiry time, role and state, but not its secret.")
 
-        @Option(help: "The data directory of the running daemon.") var dataDir: String?
+        @OptionGroup var directory: DataDirectoryOption
 
-        func run() throws {
-            let directory = DaemonOptions.dataDirectory(dataDir)
+        func run() async throws {
             print(TokenCommand.row("NAME", "EXPIRES", "ROLE", "STATE"))
-            for token in try LocalAPI(dataDirectory: directory).apiTokens() {
+            for token in try await directory.api.apiTokens() {
                 print(
                     TokenCommand.row(
                         token.name, ClockZone.local.text(token.expires), token.role.rawValue,
@@ -66,22 +78,22 @@ struct APITokenCommand: ParsableCommand {
     }
 
     /// `daemon api-token revoke`.
-    struct RevokeToken: ParsableCommand {
+    struct RevokeToken: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "revoke", abstract: "Take back a token that this node has made.",
-            discussion: "Requests that are being answered go on until they end.")
+            commandName: "revoke", abstract: "Revoke an API token that this node created.",
+            discussion: "New requests with the token are rejected. Requests in progress continue.")
 
-        @Option(help: "The data directory of the running daemon.") var dataDir: String?
-        @Argument(help: "The token's name (see 'daemon api-token list'), or its beginning.")
+        @OptionGroup var directory: DataDirectoryOption
+        @Argument(help: "Token name from 'daemon api-token list', or a unique prefix.")
         var name: String
 
-        func run() throws {
+        func run() async throws {
             guard !name.isEmpty, name.allSatisfy(\.isHexDigit) else {
                 throw StartFailure(
-                    "api-token revoke: \(name.debugDescription) is not the name of a token; see "
+                    "api-token revoke: \(name.debugDescription) is not a token name; see "
                         + "'daemon api-token list'")
             }
-            try LocalAPI(dataDirectory: DaemonOptions.dataDirectory(dataDir)).revokeAPIToken(
+            try await directory.api.revokeAPIToken(
                 name.lowercased())
         }
     }

@@ -9,68 +9,151 @@ import Runner
 /// Options that `start` and `join` share.
 struct DaemonOptions: ParsableArguments {
     @Option(
-        help: """
-            Where the node keeps its state (default: /var/lib/magpie for root, else \
-            ~/.local/share/magpie).
-            """)
+        help: ArgumentHelp(
+            "Directory for the node's state \(DaemonOptions.dataDirectoryDefault).",
+            valueName: "dir"),
+        completion: .directory)
     var dataDir: String?
-    @Option(help: "A file of 'option = value' lines; may be repeated.") var config: [String] = []
-    @Option(help: "The node's name (default: the host's).") var name: String?
-    @Option(help: "Where to listen for other nodes, UDP and TCP (default: 0.0.0.0:7946).")
+
+    @Option(
+        help: ArgumentHelp(
+            "Configuration file of 'option = value' lines. Repeatable.", valueName: "file"),
+        completion: .file())
+    var config: [String] = []
+
+    @Option(help: "Node name (default: the host name).")
+    var name: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Address to listen on for other nodes, UDP and TCP (default: 0.0.0.0:7946).",
+            valueName: "host:port"))
     var bind: String?
+
     @Option(
-        help: """
-            HOST:PORT by which others reach this node (default: that of --bind, or where that is \
-            all addresses, the one that leads to the member that it has joined).
-            """)
+        help: ArgumentHelp(
+            """
+            Address that other nodes use to reach this one (default: the --bind address; if that \
+            is a wildcard, the local address on the route to the seed).
+            """, valueName: "host:port"))
     var advertise: String?
-    @Option(help: "HOST:PORT for the HTTP API with TLS and tokens, besides the local socket.")
+
+    @Option(
+        help: ArgumentHelp(
+            """
+            Serve the HTTP API on this address too, with TLS and API tokens (default: local \
+            socket only).
+            """, valueName: "host:port"))
     var api: String?
-    @Option(help: "The API's certificate, a file in PEM (default: one that the node makes).")
+
+    @Option(
+        help: ArgumentHelp(
+            "PEM certificate for --api (default: a self-signed certificate).", valueName: "file"),
+        completion: .file())
     var apiCert: String?
-    @Option(help: "The key of --api-cert, a file in PEM.") var apiKey: String?
-    @Flag(help: "Neither TLS nor tokens at --api, which must be on loopback.")
+
+    @Option(
+        help: ArgumentHelp("PEM private key for --api-cert.", valueName: "file"),
+        completion: .file())
+    var apiKey: String?
+
+    @Flag(help: "Serve --api without TLS or tokens. The address must be on loopback.")
     var apiInsecureLoopback = false
-    @Option(help: "A directory that tasks get as root file system instead of the host's.")
+
+    @Option(
+        help: ArgumentHelp(
+            "Default root file system for tasks (default: the host's).", valueName: "dir"),
+        completion: .directory)
     var rootfs: String?
-    @Option(help: "Cores for tasks (default: all).") var cpus: String?
-    @Option(help: "Memory for tasks, such as 8G (default: four fifths).") var memory: String?
-    @Option(help: "A label KEY=VALUE; may be repeated.") var label: [String] = []
+
     @Option(
-        help: """
-            How patient nodes are with each other, and how far apart those stand that could take a \
-            task: lan (default), wan or local; the same for all. A node that is away keeps its \
-            tasks for 20 s, with wan 40 s, with local 5 s; in a cluster of one or two nodes for \
-            120 s, with local 5 s.
-            """)
+        help: ArgumentHelp(
+            "CPU cores for tasks, such as 4 or 0.5 (default: all).", valueName: "cores"))
+    var cpus: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Memory for tasks, such as 8G (default: 80% of physical memory).", valueName: "size"))
+    var memory: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Node label that task constraints can match. Repeatable.", valueName: "key=value"))
+    var label: [String] = []
+
+    @Option(
+        help: ArgumentHelp(
+            """
+            Timeout preset: lan, wan or local (default: lan). Use the same on all nodes. It sets \
+            the timing of failure detection and of task claims. An unreachable node keeps its \
+            tasks for 20 s (lan), 40 s (wan) or 5 s (local). In a cluster of one or two nodes it \
+            keeps them for 120 s (5 s with local).
+            """, valueName: "name"),
+        completion: .list(["lan", "wan", "local"]))
     var profile: String?
+
     @Option(
-        help: """
-            Which nodes take a task first: \
+        help: ArgumentHelp(
+            """
+            Scheduling policy that decides which node claims a task first: \
             \(StealPolicy.all.map(\.name).joined(separator: ", ")) (default: proportional).
-            """)
+            """, valueName: "name"),
+        completion: .list(StealPolicy.all.map(\.name)))
     var stealPolicy: String?
+
     @Option(
-        help: "A directory below which volumes and root file systems may be; may be repeated.")
+        help: ArgumentHelp(
+            "Allow volumes and root file systems under this directory. Repeatable.",
+            valueName: "dir"),
+        completion: .directory)
     var allowVolume: [String] = []
+
     @Option(
-        help: "A capability that tasks may have beyond the usual ones, or ALL; may be repeated.")
+        help: ArgumentHelp(
+            "Allow tasks to add this Linux capability, such as NET_RAW, or ALL. Repeatable.",
+            valueName: "cap"))
     var allowCap: [String] = []
-    @Flag(help: "Tasks may have the node's own network.") var allowHostNetwork = false
-    @Option(help: "The OCI runtime (default: crun, else runc).") var runtime: String?
-    @Option(help: "How long ended tasks are kept (default: 1h).") var retain: String?
+
+    @Flag(help: "Allow tasks to use the host's network.")
+    var allowHostNetwork = false
+
+    @Option(help: ArgumentHelp("OCI runtime (default: crun, else runc).", valueName: "program"))
+    var runtime: String?
+
     @Option(
-        help: """
-            How large the log of an attempt may be, such as 40M (default); each line takes 45 bytes \
-            more than its text, and the oldest go first.
-            """)
+        help: ArgumentHelp("Time to keep finished tasks (default: 1h).", valueName: "duration"))
+    var retain: String?
+
+    @Option(
+        help: ArgumentHelp(
+            """
+            Log size limit for each task attempt (default: 40M). The oldest lines are dropped \
+            first. Each line counts 45 bytes more than its text.
+            """, valueName: "size"))
     var logMax: String?
-    @Option(help: "How much images take on this node's disk, such as 20G (default).")
+
+    @Option(
+        help: ArgumentHelp(
+            "Disk space limit for images on this node (default: 20G).", valueName: "size"))
     var imageMax: String?
-    @Option(help: "Registry for short image names, HOST[:PORT] (default: docker.io).")
+
+    @Option(
+        help: ArgumentHelp(
+            "Registry for short image names (default: docker.io).", valueName: "host[:port]"))
     var defaultRegistry: String?
-    @Option(help: "trace, debug, info (default), warning or error.") var logLevel: String?
-    @Flag(help: "Run no tasks; needs no container runtime.") var noTasks = false
+
+    @Option(
+        help: ArgumentHelp(
+            "Log level: trace, debug, info, warning or error (default: info).", valueName: "level"),
+        completion: .list(["trace", "debug", "info", "warning", "error"]))
+    var logLevel: String?
+
+    @Flag(help: "Run no tasks on this node. No container runtime is needed.")
+    var noTasks = false
+
+    /// How help texts state the default data directory.
+    static let dataDirectoryDefault =
+        "(default: $MAGPIE_DATA_DIR, else /var/lib/magpie for root, else ~/.local/share/magpie)"
 
     static func dataDirectory(_ wanted: String?) -> String {
         let environment = ProcessInfo.processInfo.environment

@@ -6,10 +6,15 @@ import Runner
 struct DoctorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "doctor",
-        abstract: "Show whether this machine can run tasks, and what it will not enforce.",
+        abstract: "Check whether this machine can run tasks.",
         discussion: """
-            Starts a real container and verifies that its read-only mounts are read-only. Exits \
-            with 0 when tasks can run here, else with 1.
+            Reports missing prerequisites and any limits that this machine cannot enforce. It also \
+            starts a real container and verifies that its read-only mounts are read-only.
+
+            Exits with 0 if tasks can run here, and with 1 otherwise.
+
+            Example:
+              daemon doctor --data-dir /srv/magpie -o json
             """)
 
     /// The forms of the report.
@@ -17,13 +22,17 @@ struct DoctorCommand: AsyncParsableCommand {
         case text, json
     }
 
-    @Option(name: [.customShort("o"), .long], help: "text (default) or json.")
+    @Option(
+        name: [.customShort("o"), .long], help: ArgumentHelp("Output format.", valueName: "format"))
     var output = Form.text
 
-    @Option(help: "Where the node is to keep its state (default: as for start).") var dataDir:
-        String?
+    @OptionGroup var dataDirectory: DataDirectoryOption
 
-    @Option(help: "The OCI runtime to try (default: as for start).") var runtime: String?
+    @Option(
+        help: ArgumentHelp(
+            "OCI runtime to test (default: $MAGPIE_RUNTIME, else crun, else runc).",
+            valueName: "program"))
+    var runtime: String?
 
     /// Set in the child process that runs the container.
     @Option(help: .private) var trialFolder: String?
@@ -31,7 +40,7 @@ struct DoctorCommand: AsyncParsableCommand {
     func run() async throws {
         if let trialFolder { return try await runContainer(in: trialFolder) }
         let variables = DaemonSettings.environment(ProcessInfo.processInfo.environment)
-        let directory = DaemonOptions.dataDirectory(dataDir)
+        let directory = dataDirectory.path
         var findings = Doctor.examine(Doctor.machine(for: directory))
         if !findings.contains(where: { $0.level == .error }) {
             findings.append(

@@ -1,147 +1,141 @@
+import AsyncHTTPClient
 import ControlAPI
 import Foundation
 import Glibc
+import NIOCore
+import NIOHTTP1
 import NodeIO
 
-/// Asks the daemon of a data directory over its local socket; for the daemon's own subcommands.
+/// A client for the Unix socket of a running daemon, used by the daemon's own subcommands.
+///
+/// Every call throws `StartFailure` with the daemon's error message, or with the reason why the daemon
+/// could not be reached.
 struct LocalAPI {
     let dataDirectory: String
 
-    /// How long a socket's path may be, with the zero byte at its end.
+    /// The longest path of a Unix socket, including the terminating zero byte.
     static let socketPathSizeBytesMax = MemoryLayout.size(ofValue: sockaddr_un().sun_path)
+    /// The largest response; far more than the longest token list.
+    private static let responseSizeBytesMax = 64 << 20
 
-    /// Makes a token; `uses` is how many nodes it lets in, any number if `nil`.
-    func token(lifetime: String, uses: Int64?) throws -> TokenView {
-        let body = try JSONEncoder().encode(
-            TokenRequest(lifetimeSeconds: try LocalAPI.seconds(lifetime), uses: uses))
-        let answer = try post(APIPaths.tokens, body)
-        return try JSONDecoder().decode(TokenView.self, from: answer)
+    // MARK: Join tokens
+
+    /// Creates a join token that admits `uses` nodes, or any number if `nil`.
+    func token(lifetime: String, uses: Int64?) async throws -> TokenView {
+        let body = TokenRequest(lifetimeSeconds: try LocalAPI.seconds(lifetime), uses: uses)
+        return try decode(await send(.POST, APIPaths.tokens, JSONEncoder().encode(body)))
     }
 
-    func tokens() throws -> [TokenStatusView] {
-        try JSONDecoder().decode(
-            [TokenStatusView].self, from: try ask("GET", APIPaths.tokens, Data()))
+    func tokens() async throws -> [TokenStatusView] {
+        try decode(await send(.GET, APIPaths.tokens))
     }
 
-    func revokeToken(_ name: String) throws {
-        _ = try post("\(APIPaths.tokens)/\(name)/revoke", Data())
+    func revokeToken(_ name: String) async throws {
+        try await send(.POST, "\(APIPaths.tokens)/\(name)/revoke")
     }
 
-    /// Makes a token for the API.
-    func apiToken(_ role: APIRole, lifetime: String) throws -> APITokenView {
-        let body = try JSONEncoder().encode(
-            APITokenRequest(role: role, lifetimeSeconds: try LocalAPI.seconds(lifetime)))
-        return try JSONDecoder().decode(
-            APITokenView.self, from: try post(APIPaths.apiTokens, body))
+    // MARK: API tokens
+
+    /// Creates an API token.
+    func apiToken(_ role: APIRole, lifetime: String) async throws -> APITokenView {
+        let body = APITokenRequest(role: role, lifetimeSeconds: try LocalAPI.seconds(lifetime))
+        return try decode(await send(.POST, APIPaths.apiTokens, JSONEncoder().encode(body)))
     }
 
-    func apiTokens() throws -> [APITokenStatusView] {
-        try JSONDecoder().decode(
-            [APITokenStatusView].self, from: try ask("GET", APIPaths.apiTokens, Data()))
+    func apiTokens() async throws -> [APITokenStatusView] {
+        try decode(await send(.GET, APIPaths.apiTokens))
     }
 
-    func revokeAPIToken(_ name: String) throws {
-        _ = try post("\(APIPaths.apiTokens)/\(name)/revoke", Data())
+    func revokeAPIToken(_ name: String) async throws {
+        try await send(.POST, "\(APIPaths.apiTokens)/\(name)/revoke")
     }
+
+    // MARK: The node
+
+    func leave() async throws { try await send(.POST, APIPaths.leave) }
+
+    func rotateKey() async throws { try await send(.POST, APIPaths.keyRotation) }
+
+    func recoverLock() async throws { try await send(.POST, APIPaths.lockRecovery) }
+
+    // MARK: Requests
 
     private static func seconds(_ lifetime: String) throws -> Int64 {
         do {
             return Int64(try Quantities.seconds(lifetime))
         } catch {
-            throw StartFailure("--ttl \(lifetime): write a duration such as 30m or 24h")
+            throw StartFailure("--ttl \(lifetime): expected a duration such as 30m or 24h")
         }
     }
 
-    func leave() throws {
-        _ = try post(APIPaths.leave, Data())
+    private func decode<Value: Decodable>(_ body: Data) throws -> Value {
+        try JSONDecoder().decode(Value.self, from: body)
     }
 
-    func rotateKey() throws {
-        _ = try post(APIPaths.keyRotation, Data())
-    }
-
-    func recoverLock() throws {
-        _ = try post(APIPaths.lockRecovery, Data())
-    }
-
-    private func post(_ path: String, _ body: Data) throws -> Data { try ask("POST", path, body) }
-
-    private func ask(_ method: String, _ path: String, _ body: Data) throws -> Data {
-        let descriptor = try connect()
-        defer { close(descriptor) }
-        var request = Data(
-            ("\(method) \(path) HTTP/1.1\r\nhost: local\r\nconnection: close\r\n"
-                + "content-type: application/json\r\ncontent-length: \(body.count)\r\n\r\n").utf8)
-        request += body
-        _ = request.withUnsafeBytes { write(descriptor, $0.baseAddress, $0.count) }
-        var answer = Data()
-        var buffer = [UInt8](repeating: 0, count: 16 << 10)
-        while true {
-            let count = read(descriptor, &buffer, buffer.count)
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { break }
-            answer += buffer[..<count]
+    /// Sends one request and returns the body of a successful response.
+    @discardableResult
+    private func send(_ method: HTTPMethod, _ path: String, _ body: Data? = nil) async throws
+        -> Data
+    {
+        var request = HTTPClientRequest(url: try url(path))
+        request.method = method
+        if let body {
+            request.headers.add(name: "content-type", value: "application/json")
+            request.body = .bytes(ByteBuffer(bytes: body))
         }
-        return try LocalAPI.content(of: answer)
+        let status: HTTPResponseStatus
+        let response: Data
+        do {
+            (status, response) = try await LocalAPI.execute(request)
+        } catch {
+            throw failure(error)
+        }
+        guard (200..<300).contains(status.code) else {
+            let refusal: ErrorBody? = try? decode(response)
+            throw StartFailure(
+                refusal?.error.message ?? "the daemon responded with HTTP status \(status.code)")
+        }
+        return response
     }
 
-    /// The body of an answer; an error of the daemon's is thrown with its own words.
-    static func content(of answer: Data) throws -> Data {
-        guard let end = answer.firstRange(of: Data("\r\n\r\n".utf8)) else {
-            throw StartFailure("the daemon broke off its answer; is it going down?")
-        }
-        let head = String(decoding: answer[..<end.lowerBound], as: UTF8.self)
-        var body = Data(answer[end.upperBound...])
-        if head.lowercased().contains("transfer-encoding: chunked") { body = dechunked(body) }
-        guard head.hasPrefix("HTTP/1.1 2") else {
-            let error = try? JSONDecoder().decode(ErrorBody.self, from: body)
-            throw StartFailure(error?.error.message ?? "the daemon answered \(head.prefix(40))")
-        }
-        return body
-    }
-
-    private static func dechunked(_ body: Data) -> Data {
-        var rest = body[...]
-        var whole = Data()
-        while let end = rest.firstRange(of: Data("\r\n".utf8)),
-            let size = Int(
-                String(decoding: rest[rest.startIndex..<end.lowerBound], as: UTF8.self), radix: 16),
-            size > 0, rest[end.upperBound...].count >= size
-        {
-            whole += rest[end.upperBound..<end.upperBound + size]
-            rest = rest[(end.upperBound + size)...].dropFirst(2)
-        }
-        return whole
-    }
-
-    private func connect() throws -> Int32 {
-        let path = DataDirectory.socket(in: dataDirectory)
-        guard path.utf8.count < LocalAPI.socketPathSizeBytesMax else {
+    private func url(_ path: String) throws -> String {
+        let socket = DataDirectory.socket(in: dataDirectory)
+        guard socket.utf8.count < LocalAPI.socketPathSizeBytesMax,
+            let host = socket.addingPercentEncoding(withAllowedCharacters: .alphanumerics)
+        else {
             throw StartFailure("--data-dir \(dataDirectory): the path is too long for a socket")
         }
-        let descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0)
-        guard descriptor >= 0 else {
-            throw StartFailure("no socket can be opened (\(String(cString: strerror(errno))))")
+        return "http+unix://\(host)\(path)"
+    }
+
+    private static func execute(_ request: HTTPClientRequest) async throws -> (
+        HTTPResponseStatus, Data
+    ) {
+        var configuration = HTTPClient.Configuration()
+        // Report a missing daemon at once, with the cause.
+        configuration.connectionPool.retryConnectionEstablishment = false
+        return try await HTTPClient.withHTTPClient(configuration: configuration) { client in
+            // No deadline: `leave` waits for tasks to stop, and `rotate-key` for a quorum.
+            let response = try await client.execute(request, deadline: .distantFuture)
+            let body = try await response.body.collect(upTo: responseSizeBytesMax)
+            return (response.status, Data(body.readableBytesView))
         }
-        var address = sockaddr_un()
-        address.sun_family = sa_family_t(AF_UNIX)
-        withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: path.utf8) }
-        let status = withUnsafePointer(to: &address) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                Glibc.connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_un>.size))
+    }
+
+    private func failure(_ error: any Error) -> StartFailure {
+        guard let code = (error as? IOError)?.errnoCode, code != ECONNRESET, code != EPIPE else {
+            return StartFailure(
+                "the daemon did not complete its response (\(error)); it may be shutting down, "
+                    + "so check its log")
+        }
+        let remedy =
+            switch code {
+            case EACCES: "run this command as the daemon's user"
+            case EAGAIN: "it has too many connections; try again"
+            default: "start it with 'daemon start', or pass its directory with --data-dir"
             }
-        }
-        guard status == 0 else {
-            let code = errno
-            close(descriptor)
-            let remedy =
-                code == EACCES
-                ? "run as the user whom the daemon runs as"
-                : "start it with `daemon start`, or name its directory with --data-dir"
-            throw StartFailure(
-                "--data-dir \(dataDirectory): no daemon can be asked there "
-                    + "(\(String(cString: strerror(code)))); \(remedy)")
-        }
-        return descriptor
+        return StartFailure(
+            "--data-dir \(dataDirectory): could not connect to the daemon "
+                + "(\(String(cString: strerror(code)))); \(remedy)")
     }
 }

@@ -3,57 +3,71 @@ import ControlAPI
 import Gossip
 import NodeIO
 
-/// `daemon token`: makes, lists and takes back join tokens.
+/// `daemon token`: creates, lists and revokes join tokens.
 struct TokenCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "token", abstract: "Print a token that lets machines join the cluster.",
+        commandName: "token", abstract: "Create, list and revoke join tokens.",
         discussion: """
-            A token is shown once and kept nowhere; what it is called by goes to standard error. The \
-            node that made it lets nodes in by it, and no other: it must be in reach of those who \
-            join, whichever seed they ask. Whoever has a token may join as a full member, as long as \
-            it is good: 'daemon token revoke' ends that, but who has joined stays.
+            A join token lets a machine join the cluster as a full member. Keep it secret: anyone \
+            who has it can join until it expires, is used up or is revoked.
+
+            Only the node that created a token can accept it. That node must be reachable from the \
+            joining machine, whichever seed is used.
+
+            Without a subcommand, 'daemon token' runs 'daemon token make'.
             """,
         subcommands: [MakeToken.self, ListTokens.self, RevokeToken.self],
         defaultSubcommand: MakeToken.self)
 
     /// `daemon token [make]`.
-    struct MakeToken: ParsableCommand {
+    struct MakeToken: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "make", abstract: "Print a new token (the default).")
+            commandName: "make", abstract: "Create a join token and print it.",
+            discussion: """
+                The token goes to standard output. It is shown once and is not stored. Its name, \
+                which you need to revoke it, goes to standard error.
 
-        @Option(help: "The data directory of the running daemon.") var dataDir: String?
-        @Option(help: "How long the token is good, such as 30m or 24h.") var ttl = "1h"
-        @Option(help: "How many machines may join by it (default: any number).") var uses: Int64?
+                Example:
+                  daemon token make --ttl 30m --uses 1
+                """)
+
+        @OptionGroup var directory: DataDirectoryOption
+        @Option(help: ArgumentHelp("Token lifetime, such as 30m or 24h.", valueName: "duration"))
+        var ttl = "1h"
+        @Option(
+            help: ArgumentHelp(
+                "Number of machines that can join with it (default: unlimited).", valueName: "count"
+            ))
+        var uses: Int64?
 
         func validate() throws {
             guard uses.map({ (1...Int64(UInt32.max)).contains($0) }) ?? true else {
-                throw ValidationError("--uses: give a number from 1 on")
+                throw ValidationError("--uses: must be a number from 1 to \(UInt32.max)")
             }
         }
 
-        func run() throws {
-            let directory = DaemonOptions.dataDirectory(dataDir)
-            let made = try LocalAPI(dataDirectory: directory).token(lifetime: ttl, uses: uses)
+        func run() async throws {
+            let made = try await directory.api.token(lifetime: ttl, uses: uses)
             let limit = uses.map { $0 == 1 ? ", for one machine" : ", for \($0) machines" } ?? ""
             StandardError.line(
-                "token \(made.name), good for \(ttl)\(limit); take it back with: daemon token "
+                "token \(made.name), valid for \(ttl)\(limit); revoke it with: daemon token "
                     + "revoke \(made.name)")
             print(made.token)
         }
     }
 
     /// `daemon token list`.
-    struct ListTokens: ParsableCommand {
+    struct ListTokens: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
-            abstract: "List the tokens of this node that have not expired, without their secrets.")
+            abstract: "List this node's unexpired join tokens.",
+            discussion: "Shows each token's name, expiry time, uses and state, but not its secret.")
 
-        @Option(help: "The data directory of the running daemon.") var dataDir: String?
+        @OptionGroup var directory: DataDirectoryOption
 
-        func run() throws {
-            let directory = DaemonOptions.dataDirectory(dataDir)
+        func run() async throws {
             print(TokenCommand.row("NAME", "EXPIRES", "USES", "STATE"))
-            for token in try LocalAPI(dataDirectory: directory).tokens() {
+            for token in try await directory.api.tokens() {
                 let limit = token.usesMax.map { " of \($0)" } ?? ""
                 print(
                     TokenCommand.row(
@@ -64,30 +78,32 @@ struct TokenCommand: ParsableCommand {
     }
 
     /// `daemon token revoke`.
-    struct RevokeToken: ParsableCommand {
+    struct RevokeToken: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "revoke", abstract: "Take back a token that this node has made.",
+            commandName: "revoke", abstract: "Revoke a join token that this node created.",
             discussion: """
-                From then on nobody joins by it, whichever member is asked. Who has joined by it stays.
+                No machine can join with the token afterwards, through any seed. Nodes that have \
+                already joined stay members.
                 """)
 
-        @Option(help: "The data directory of the running daemon.") var dataDir: String?
-        @Argument(help: "The token's name (see 'daemon token list'), its beginning, or the token.")
+        @OptionGroup var directory: DataDirectoryOption
+        @Argument(
+            help: "Token name from 'daemon token list', a unique prefix, or the token itself.")
         var token: String
 
-        func run() throws {
+        func run() async throws {
             let name: String
             if let whole = JoinToken(token) {
                 name = whole.name
             } else {
                 guard !token.isEmpty, token.allSatisfy(\.isHexDigit) else {
                     throw StartFailure(
-                        "token revoke: \(token) is neither a token nor the name of one; see 'daemon "
-                            + "token list'")
+                        "token revoke: \(token) is not a token or a token name; see "
+                            + "'daemon token list'")
                 }
                 name = token.lowercased()
             }
-            try LocalAPI(dataDirectory: DaemonOptions.dataDirectory(dataDir)).revokeToken(name)
+            try await directory.api.revokeToken(name)
         }
     }
 

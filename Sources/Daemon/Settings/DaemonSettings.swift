@@ -50,9 +50,6 @@ struct DaemonSettings {
     /// Options that may be given several times; in a variable they are parted by commas.
     static let repeatable: Set<String> = ["label", "allow-volume", "allow-cap"]
 
-    /// Options that have no value on the command line.
-    static let flags: Set<String> = ["api-insecure-loopback", "allow-host-network", "no-tasks"]
-
     /// The least memory that a node can give: that of the smallest task.
     static let memoryBytesMin: UInt64 = 4 << 20
 
