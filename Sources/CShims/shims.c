@@ -6,7 +6,6 @@
 #include <linux/fs.h>
 #include <linux/openat2.h>
 #include <linux/quota.h>
-#include <link.h>
 #include <malloc.h>
 #include <poll.h>
 #include <sched.h>
@@ -18,7 +17,6 @@
 #include <string.h>
 #include <sys/inotify.h>
 #include <sys/ioctl.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -317,61 +315,6 @@ int64_t magpie_changed(const char *path) {
     struct stat status;
     if (lstat(path, &status) != 0) return 0;
     return (int64_t)status.st_mtim.tv_sec * 1000000000 + status.st_mtim.tv_nsec;
-}
-
-void magpie_http_date(char text[MAGPIE_HTTP_DATE_SIZE]) {
-    time_t now = time(NULL);
-    struct tm parts;
-    // Names are English: no program here sets another locale.
-    strftime(text, MAGPIE_HTTP_DATE_SIZE, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &parts));
-}
-
-// Whether the linker has written into an object's text: that is not in the file, and can't come back.
-static int has_relocated_text(const struct dl_phdr_info *object) {
-    for (int index = 0; index < object->dlpi_phnum; index++) {
-        if (object->dlpi_phdr[index].p_type != PT_DYNAMIC) continue;
-        const ElfW(Dyn) *entry =
-            (const ElfW(Dyn) *)(object->dlpi_addr + object->dlpi_phdr[index].p_vaddr);
-        for (; entry->d_tag != DT_NULL; entry++) {
-            if (entry->d_tag == DT_TEXTREL) return 1;
-            if (entry->d_tag == DT_FLAGS && (entry->d_un.d_val & DF_TEXTREL)) return 1;
-        }
-    }
-    return 0;
-}
-
-static int unmap_text_of(struct dl_phdr_info *object, size_t size, void *context) {
-    (void)size;
-    uintptr_t page = *(uintptr_t *)context;
-    if (has_relocated_text(object)) return 0;
-    for (int index = 0; index < object->dlpi_phnum; index++) {
-        const ElfW(Phdr) *part = &object->dlpi_phdr[index];
-        // Constants come back as text does; what the linker has written is in parts that can be written.
-        if (part->p_type != PT_LOAD || (part->p_flags & PF_W)) continue;
-        uintptr_t begin = object->dlpi_addr + part->p_vaddr;
-        uintptr_t end = (begin + part->p_memsz + page - 1) & ~(page - 1);
-        begin &= ~(page - 1);
-        madvise((void *)begin, end - begin, MADV_DONTNEED);
-    }
-    return 0;
-}
-
-void magpie_unmap_text(void) {
-    uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
-    dl_iterate_phdr(unmap_text_of, &page);
-}
-
-// Set by the linker.
-extern char __bss_start[], _end[];
-
-void magpie_map_zeroed_data(void) {
-#ifdef MADV_POPULATE_WRITE
-    uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
-    uintptr_t begin = ((uintptr_t)__bss_start + page - 1) & ~(page - 1);
-    uintptr_t end = (uintptr_t)_end & ~(page - 1);
-    // Kernels before 5.14 can't, and nothing is lost.
-    if (begin < end) madvise((void *)begin, end - begin, MADV_POPULATE_WRITE);
-#endif
 }
 
 uint64_t magpie_memory_available_bytes(void) {

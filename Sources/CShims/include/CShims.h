@@ -94,20 +94,6 @@ int magpie_mode(const char *path);
 /// When a file was changed, in nanoseconds since 1970; 0 when it is not there.
 int64_t magpie_changed(const char *path);
 
-/// Room for a time as HTTP writes it, with the zero behind it.
-#define MAGPIE_HTTP_DATE_SIZE 32
-
-/// Writes the present time as HTTP does (RFC 9110, section 5.6.7).
-void magpie_http_date(char text[MAGPIE_HTTP_DATE_SIZE]);
-
-/// Unmaps the pages of text and constants, of this program and its libraries. They stay in the page
-/// cache, and the kernel maps those again that are read.
-void magpie_unmap_text(void);
-
-/// Maps all pages of this program's zeroed data at once: Swift keeps a word here and there on nearly each
-/// of them, and a start would take as many faults.
-void magpie_map_zeroed_data(void);
-
 /// How much memory the machine has for new programs; `UINT64_MAX` where the kernel does not say.
 uint64_t magpie_memory_available_bytes(void);
 

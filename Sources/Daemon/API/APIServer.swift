@@ -1,4 +1,3 @@
-import CShims
 import Cluster
 import ControlAPI
 import Foundation
@@ -9,9 +8,6 @@ import HummingbirdTLS
 import Logging
 import Model
 import NIOCore
-import NIOHTTP1
-import NIOPosix
-import NodeIO
 import Runner
 
 /// The HTTP API of one node, on the local socket and, when asked for, over TCP.
@@ -34,24 +30,28 @@ struct APIServer: Sendable {
     /// Over TLS each source has its share (`ConnectionShares`).
     static let connectionsMax = 4_096
     /// How many connections the kernel holds that are not accepted yet.
-    static let backlogMax: Int32 = 256
+    static let backlogMax = 256
     /// A connection on which nobody asks for anything is closed after this.
     static let idleMax: TimeAmount = .seconds(90)
 
-    /// Where a server listens.
-    enum Place {
-        case hostname(String, port: Int)
-        /// On a socket that listens already, and is the server's from now on.
-        case descriptor(Int32)
-    }
-
-    /// Serves until it is canceled; `ready` is told the port once the socket is open.
+    /// Serves until the task is canceled; `ready` gets the TCP port, if any, once the socket listens.
     ///
-    /// What a request may do is asked once its route is known, and before it is answered.
+    /// - Throws: The error that kept the socket from opening, or that stopped the server.
     func run(
-        on place: Place, logger: Logger,
+        on address: BindAddress, logger: Logger,
         ready: @escaping @Sendable (_ port: Int?) -> Void
     ) async throws {
+        let application = Application(
+            router: router(), server: serverBuilder,
+            configuration: ApplicationConfiguration(
+                address: address, backlog: APIServer.backlogMax,
+                availableConnectionsDelegate: .maximum(APIServer.connectionsMax, logger: logger)),
+            onServerRunning: { ready($0.localAddress?.port) }, logger: logger)
+        try await application.run()
+    }
+
+    /// All routes; a request is authorized once its route is known, and before it is answered.
+    private func router() -> Router<APIContext> {
         let router = Router(context: APIContext.self)
         router.add(middleware: APIMiddleware(listener: listener))
         for route in APIServer.routes {
@@ -63,80 +63,18 @@ struct APIServer: Sendable {
                     server, request, context.parameters.get("id") ?? "")
             }
         }
-        let channel = HTTP1Channel(
-            responder: APIServer.responder(router.buildResponder(), logger),
-            configuration: HTTP1Channel.Configuration(idleTimeout: APIServer.idleMax))
-        guard case .tls(let certificate) = listener else {
-            return try await serve(channel, on: place, logger, ready)
-        }
-        let secured = try TLSChannel(channel, tlsConfiguration: certificate.configuration)
-        try await serve(SharedChannel(secured), on: place, logger, ready)
+        return router
     }
 
-    /// Hummingbird's `Server` does the same, but takes no socket that listens already.
-    private func serve(
-        _ channel: some ServerChildChannel, on place: Place, _ logger: Logger,
-        _ ready: @escaping @Sendable (_ port: Int?) -> Void
-    ) async throws {
-        let bootstrap = ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-            .serverChannelOption(.backlog, value: APIServer.backlogMax)
-            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-            .childChannelOption(.allowRemoteHalfClosure, value: true)
-            .serverChannelInitializer { listener in
-                listener.eventLoop.makeCompletedFuture {
-                    try listener.pipeline.syncOperations.addHandler(
-                        AvailableConnectionsChannelHandler(maxConnections: APIServer.connectionsMax)
-                    )
-                }
-            }
-        let setUp = { @Sendable (connection: any NIOCore.Channel) in
-            channel.setup(channel: connection, logger: logger)
+    /// HTTP/1.1; on a TLS listener, inside TLS and with a connection limit for each source.
+    private var serverBuilder: HTTPServerBuilder {
+        HTTPServerBuilder { responder in
+            let http = HTTP1Channel(
+                responder: responder,
+                configuration: HTTP1Channel.Configuration(idleTimeout: APIServer.idleMax))
+            guard case .tls(let certificate) = listener else { return http }
+            return SharedChannel(try TLSChannel(http, tlsConfiguration: certificate.configuration))
         }
-        let listener =
-            switch place {
-            case .hostname(let host, let port):
-                try await bootstrap.bind(host: host, port: port, childChannelInitializer: setUp)
-            case .descriptor(let descriptor):
-                try await bootstrap.bind(descriptor, childChannelInitializer: setUp)
-            }
-        ready(listener.channel.localAddress?.port)
-        await withDiscardingTaskGroup { group in
-            try? await listener.executeThenClose { connections in
-                for try await connection in connections {
-                    group.addTask { await channel.handle(value: connection, logger: logger) }
-                }
-            }
-        }
-        guard Task.isCancelled else {
-            throw StartFailure("the system has closed a socket of the API; start the daemon again")
-        }
-    }
-
-    private static func responder(
-        _ routes: some HTTPResponder<APIContext>, _ logger: Logger
-    ) -> HTTPChannelHandler.Responder {
-        { request, writer, channel in
-            let source = ApplicationRequestContextSource(channel: channel, logger: logger)
-            var response: Response
-            do {
-                response = try await routes.respond(
-                    to: request, context: APIContext(source: source))
-            } catch let error as HTTPParserError {
-                // The channel answers, and closes.
-                throw error
-            } catch {
-                response = Response(status: .internalServerError)
-            }
-            response.headers[.date] = APIServer.date
-            try await writer.write(response: response.head, body: response.body)
-        }
-    }
-
-    /// The present time as HTTP writes it (RFC 9110 §5.6.7).
-    private static var date: String {
-        var text = [CChar](repeating: 0, count: Int(MAGPIE_HTTP_DATE_SIZE))
-        magpie_http_date(&text)
-        return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init), as: UTF8.self)
     }
 
     // MARK: Asking the node

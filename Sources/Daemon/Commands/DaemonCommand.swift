@@ -6,7 +6,6 @@ import NodeIO
 
 /// Runs the program `daemon` with this process's arguments; returns when it has done what they ask for.
 package func runDaemon() async {
-    ProgramText.mapZeroed()
     await DaemonCommand.main()
 }
 

@@ -97,7 +97,6 @@ final class NodeDriver: @unchecked Sendable {
             ) { [self] _ in
                 for follower in followers.values { follower.yield(.nothing) }
             }
-            ProgramText.scheduleUnmapping(on: loop)
         }.get()
         if let runner {
             // A failure is reported by the first task that needs it.

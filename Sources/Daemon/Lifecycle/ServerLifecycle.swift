@@ -2,32 +2,34 @@ import Cluster
 import Dispatch
 import Foundation
 import Glibc
+import HummingbirdCore
 import Logging
 import Model
 import NIOCore
+import NIOPosix
 import NodeIO
 
-/// The time in which a daemon serves clients: from open sockets to a signal.
+/// Opens the API's sockets, starts the node, serves until a signal arrives, and shuts both down.
 ///
-/// The sockets come first, so that a port that is taken is found out before the node begins to live.
+/// The sockets are bound first, so that a port in use is reported before the node starts.
 struct ServerLifecycle: Sendable {
     let settings: DaemonSettings
     /// The path of the local socket.
     let socket: String
     let driver: NodeDriver
     let tokens: APITokenService
-    /// Where others reach this node.
+    /// The address at which other nodes reach this one.
     let advertise: PeerAddress
-    /// What the API shows over TCP; `nil` without TLS.
+    /// The certificate for the TCP listener; `nil` without TLS.
     let certificate: APICertificate?
 
-    /// How long connections of clients may take to end when the daemon goes down, in seconds.
+    /// How long client connections may take to close at shutdown, in seconds.
     private static let lingerSeconds = 2.0
 
-    /// Serves until a signal comes.
+    /// Serves until a signal arrives.
     ///
-    /// `begin` brings the node to life; `announce` says so, and is told where the API listens; `end` ends
-    /// its life, and happens in any case, also when `begin` throws or a socket can't be opened.
+    /// `begin` starts the node. `announce` reports that it is ready, and gets the API's address. `end`
+    /// stops the node; it always runs, even if `begin` throws or a socket cannot be opened.
     func run(
         logger: Logger, begin: @escaping @Sendable () async throws -> Void,
         announce: @escaping @Sendable (_ api: String) async -> Void, end: () async -> Void
@@ -37,18 +39,19 @@ struct ServerLifecycle: Sendable {
         try await withThrowingTaskGroup(of: Void.self) { group in
             open(listeners, logger, in: &group)
             group.addTask {
-                guard let ports = await listeners.allOpen() else { return }
+                guard let addresses = await listeners.allOpen() else { return }
+                try restrictSocket()
                 try await begin()
-                // Whoever reads that it is ready may end it at once.
+                // Catch signals first: one may follow the ready line at once.
                 let signals = await Signals.caught([SIGTERM, SIGINT])
                 driver.onEnd(signals.end)
-                await announce(ports.first.map { "\($0)" } ?? "unix:\(socket)")
+                await announce(addresses.first.map { "\($0)" } ?? "unix:\(socket)")
                 await signals.wait()
                 if let failure = await driver.failure() { throw failure }
             }
-            // Whichever ends first ends it all: the wait for a signal, or a failure.
+            // The first task to finish, by a signal or by a failure, ends all others.
             let first = await group.nextResult()
-            // First the node: requests that wait for it end, and with them their connections.
+            // Stop the node first: that ends the requests that wait for it, and their connections.
             await end()
             unlink(socket)
             group.cancelAll()
@@ -58,7 +61,7 @@ struct ServerLifecycle: Sendable {
         }
     }
 
-    /// All is on disk: a connection that does not end must not hold the process.
+    /// Exits after a delay: all state is on disk, and an open connection must not hold the process.
     private static func limitLinger(after first: Result<Void, any Error>?) {
         var message: String?
         if case .failure(let error) = first {
@@ -71,6 +74,8 @@ struct ServerLifecycle: Sendable {
         }
     }
 
+    // MARK: Sockets
+
     private func open(
         _ listeners: ListenerBarrier, _ logger: Logger,
         in group: inout ThrowingTaskGroup<Void, any Error>
@@ -82,30 +87,24 @@ struct ServerLifecycle: Sendable {
                 ip: api.isWildcard ? advertise.ip : api.ip, port: api.port)
             server.tls = ("\(address)", "\(certificate.fingerprint)")
         }
-        let local = server
-        let socket = socket
-        // The server reports its clients' broken connections; that is no news.
+        // Hummingbird logs every broken client connection, which is of no use to an operator.
         var quiet = logger
         quiet.logLevel = .critical
-        let serverLogger = quiet
-        group.addTask {
-            try await ServerLifecycle.naming("the socket \(socket)", remedy: "check its directory")
-            {
-                let descriptor = try LocalSocket.listen(at: socket)
-                listeners.opened(nil)
-                try await LocalSocket.waitForClient(of: descriptor)
-                try await local.run(on: .descriptor(descriptor), logger: serverLogger) { _ in }
+        group.addTask { [server, quiet] in
+            try await ServerLifecycle.naming("socket \(socket)", remedy: "check its directory") {
+                try await server.run(on: .unixDomainSocket(path: socket), logger: quiet) { _ in
+                    listeners.opened(nil)
+                }
             }
         }
         guard let api = settings.api else { return }
         server.listener = certificate.map { .tls($0) } ?? .openLoopback
-        let remote = server
-        group.addTask {
+        group.addTask { [server, quiet] in
             try await ServerLifecycle.naming(
-                "--api \(api)", remedy: "stop the program that has it, or choose another port"
+                "--api \(api)", remedy: "stop the program that uses it, or choose another port"
             ) {
-                try await remote.run(
-                    on: .hostname(api.host, port: Int(api.port)), logger: serverLogger
+                try await server.run(
+                    on: .hostname(api.host, port: Int(api.port)), logger: quiet
                 ) { port in
                     listeners.opened(PeerAddress(ip: api.ip, port: UInt16(port ?? Int(api.port))))
                 }
@@ -113,7 +112,18 @@ struct ServerLifecycle: Sendable {
         }
     }
 
-    /// Gives an error of the operating system its subject and a remedy.
+    /// Gives the local socket mode 0600.
+    ///
+    /// No other user can connect before that either: connecting needs write permission, which the
+    /// daemon's umask of 022 withholds.
+    private func restrictSocket() throws {
+        guard chmod(socket, 0o600) != 0 else { return }
+        let cause = String(cString: strerror(errno))
+        throw StartFailure(
+            "socket \(socket): could not set its mode (\(cause)); check its directory")
+    }
+
+    /// Runs a server, and adds its address and a remedy to the error that ends it.
     private static func naming(
         _ subject: String, remedy: String, _ body: () async throws -> Void
     ) async throws {
@@ -121,11 +131,15 @@ struct ServerLifecycle: Sendable {
             try await body()
         } catch let error as IOError {
             let cause = String(cString: strerror(error.errnoCode))
-            throw StartFailure("\(subject): can't listen (\(cause)); \(remedy)")
+            throw StartFailure("\(subject): could not listen (\(cause)); \(remedy)")
+        } catch is UnixDomainSocketPathWrongType {
+            throw StartFailure("\(subject): could not listen (the path is in use); \(remedy)")
+        } catch {
+            throw StartFailure("\(subject): the API server stopped (\(error)); restart the daemon")
         }
     }
 
-    // MARK: What is said
+    // MARK: Output
 
     func announce(_ node: Node, _ configuration: NodeConfiguration, _ api: String) {
         let fingerprint = certificate.map { " fingerprint=\($0.fingerprint)" } ?? ""
@@ -134,7 +148,7 @@ struct ServerLifecycle: Sendable {
                 + "api=\(api)\(fingerprint)")
     }
 
-    /// Says how machines are added: with a token at a terminal, and without one in a log.
+    /// Prints how to add machines: with a token at a terminal, and without one in a log.
     func printJoinLine() async {
         let command = "To add a machine, run there:\n    daemon join \(advertise)\n"
         guard isatty(2) != 0,
@@ -142,15 +156,15 @@ struct ServerLifecycle: Sendable {
                 .issueToken(lifetime: .seconds(3_600)))
         else {
             return StandardError.line(
-                command + "and give it the token that this prints here:\n"
+                command + "It needs a join token. To create one, run here:\n"
                     + "    daemon token --data-dir \(settings.dataDirectory)")
         }
-        StandardError.line(command + "and give it this token, good for an hour:\n    \(token)")
+        StandardError.line(command + "and enter this token, valid for one hour:\n    \(token)")
     }
 }
 
-/// Counts the sockets that have been opened.
-struct ListenerBarrier: Sendable {
+/// Lets a task wait until a given number of sockets listen.
+private struct ListenerBarrier: Sendable {
     private let count: Int
     private let stream: AsyncStream<PeerAddress?>
     private let continuation: AsyncStream<PeerAddress?>.Continuation
@@ -160,12 +174,12 @@ struct ListenerBarrier: Sendable {
         (stream, continuation) = AsyncStream.makeStream()
     }
 
-    /// - Parameter address: Where; `nil` for the local socket.
+    /// Reports one socket: its TCP address, or `nil` for the local socket.
     func opened(_ address: PeerAddress?) { continuation.yield(address) }
 
-    /// Waits until all are open.
+    /// Waits until all sockets listen.
     ///
-    /// - Returns: The addresses; `nil` when the wait was canceled.
+    /// - Returns: The TCP addresses; `nil` when the wait was canceled.
     func allOpen() async -> [PeerAddress]? {
         var left = count
         var addresses: [PeerAddress] = []
@@ -175,37 +189,5 @@ struct ListenerBarrier: Sendable {
             if left == 0 { return addresses }
         }
         return nil
-    }
-}
-
-/// Signals that are waited for, and interrupt nothing.
-///
-/// None is lost from the moment that `caught` returns; until then they do what they do by default.
-struct Signals {
-    private let sources: [any DispatchSourceSignal]
-    private let stream: AsyncStream<Void>
-    /// Ends the wait as a signal does.
-    let end: @Sendable () -> Void
-
-    /// Catches signals from now on.
-    static func caught(_ numbers: [Int32]) async -> Signals {
-        let (stream, continuation) = AsyncStream<Void>.makeStream()
-        var sources: [any DispatchSourceSignal] = []
-        for number in numbers {
-            let source = DispatchSource.makeSignalSource(signal: number, queue: .global())
-            source.setEventHandler { continuation.yield() }
-            await withCheckedContinuation { isCaught in
-                source.setRegistrationHandler { isCaught.resume() }
-                source.resume()
-            }
-            sources.append(source)
-        }
-        return Signals(sources: sources, stream: stream) { continuation.yield() }
-    }
-
-    /// Waits until one has come, if none has yet; or until `end`.
-    func wait() async {
-        for await _ in stream { break }
-        for source in sources { source.cancel() }
     }
 }
