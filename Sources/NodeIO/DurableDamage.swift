@@ -33,20 +33,20 @@ package struct DurableDamage: Hashable, Sendable {
         }
         parts += cut.sorted().map { "an unknown part of \($0)" }
         var sentences = [
-            "the node's database is damaged: \(parts.joined(separator: ", ")) can't be read and "
-                + "\(parts.count == 1 ? "is" : "are") dropped"
-                + (keptAs.map { "; the damaged file is kept as \($0)" } ?? "")
+            "the node's database is corrupt: dropped \(parts.joined(separator: ", ")) that could "
+                + "not be read"
+                + (keptAs.map { "; the corrupt file is kept as \($0)" } ?? "")
         ]
         let isTable = [DurableSpace.task, .context].contains { rows[$0] != nil || cut.contains($0) }
         if isTable {
-            sentences.append("what is missing of the task table comes from the other nodes")
+            sentences.append("missing task records will be restored from the other nodes")
         }
         if concernsLock {
             sentences.append(
-                "this node has no vote in the lock any more, since it does not know what it has "
-                    + "promised: the others replace it, it goes on running tasks. To give it a vote "
-                    + "again, let it leave and join anew with an empty data directory; if it was the "
-                    + "only voter, run: daemon recover-lock")
+                "this node is no longer a voter in the lock because its Raft state is "
+                    + "incomplete; the other voters replace it, and it keeps running tasks. To "
+                    + "make it a voter again, run 'daemon leave' and join with an empty data "
+                    + "directory. If it was the only voter, run: daemon recover-lock")
         }
         return sentences
     }

@@ -54,8 +54,9 @@ extension DurableStore {
     private static func checkIdentity(_ damage: DurableDamage, _ path: String) throws {
         guard damage.concernsIdentity else { return }
         throw StartFailure(
-            "\(path): what says which cluster this node belongs to is damaged; move the data "
-                + "directory away and join anew with an empty one, the other nodes hold its tasks")
+            "\(path): the record of this node's cluster membership is corrupt; move the data "
+                + "directory away and join again with an empty one (the other nodes have copies "
+                + "of this node's tasks)")
     }
 
     // MARK: Reading
@@ -166,7 +167,7 @@ extension DurableStore {
         done: @escaping Done
     ) throws -> (store: DurableStore, image: DurableImage, damage: DurableDamage) {
         guard let damaged else {
-            throw failure ?? StartFailure("\(path): can't be opened")
+            throw failure ?? StartFailure("\(path): could not open the database")
         }
         var (rest, damage) = try damaged.salvage()
         if rest[.identity].isEmpty { damage.cut.insert(.identity) }
@@ -233,7 +234,8 @@ extension DurableStore {
             // Each name is on disk before the next one changes.
             guard isSynced(folder), rename(old, new) == 0, isSynced(folder) else {
                 let cause = String(cString: strerror(errno))
-                throw StartFailure("\(path): is damaged, and can't be replaced (\(cause))")
+                throw StartFailure(
+                    "\(path): the database is corrupt and could not be replaced (\(cause))")
             }
         }
         return kept

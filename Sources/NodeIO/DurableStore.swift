@@ -69,18 +69,18 @@ package final class DurableStore: @unchecked Sendable {
         let remedy =
             switch code {
             case DatabaseError.SQLITE_FULL, DatabaseError.SQLITE_IOERR:
-                "its disk is full or fails; make room on it, or mend it"
+                "the disk is full or failing; free up space, or repair it"
             case DatabaseError.SQLITE_CANTOPEN, DatabaseError.SQLITE_READONLY,
                 DatabaseError.SQLITE_PERM:
-                "run as the user who owns it"
+                "run as the file's owner"
             case DatabaseError.SQLITE_BUSY, DatabaseError.SQLITE_LOCKED:
-                "another program holds it open; end that program"
+                "another program has it open; stop that program"
             default:
-                "it is damaged: move the data directory away and join anew, the other nodes hold "
-                    + "its tasks"
+                "the file is corrupt; move the data directory away and join again (the other "
+                    + "nodes have copies of this node's tasks)"
             }
         var failure = StartFailure(
-            "\(path): can't be opened as the node's database (\(cause)); \(remedy)")
+            "\(path): could not open the node's database (\(cause)); \(remedy)")
         failure.isDamage = isDamageCode(error)
         return failure
     }

@@ -59,11 +59,13 @@ package final class Transport: @unchecked Sendable {
             }
         } catch let error as IOError where error.errnoCode == EADDRINUSE {
             throw StartFailure(
-                "--bind \(bind): the port is taken by another program; stop it, or choose another "
-                    + "with --bind HOST:PORT")
+                "--bind \(bind): the port is in use by another program; stop it, or choose "
+                    + "another port with --bind HOST:PORT")
         } catch let error as IOError {
             throw StartFailure(
-                "--bind \(bind): can't listen (\(String(cString: strerror(error.errnoCode))))")
+                "--bind \(bind): could not listen "
+                    + "(\(String(cString: strerror(error.errnoCode)))); check the address and "
+                    + "port")
         }
         sweeping = loop.scheduleRepeatedTask(
             initialDelay: limits.sweepTime, delay: limits.sweepTime

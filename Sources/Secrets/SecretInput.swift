@@ -14,7 +14,7 @@ package enum SecretInput {
     /// The longest secret, in bytes.
     package static let sizeBytesMax = 4_096
 
-    private static let remedy = "give the token alone, as one word on the first line"
+    private static let remedy = "provide only the token, as one word on the first line"
 
     /// Reads the first line that is no comment from a file or pipe that nobody else can read.
     ///
@@ -22,16 +22,16 @@ package enum SecretInput {
     package static func file(_ path: String) throws(Failure) -> String {
         let subject = "--token-file \(path)"
         guard access(path, R_OK) == 0 else {
-            throw Failure("\(subject): there is no such file, or it can't be read")
+            throw Failure("\(subject): the file is missing or unreadable")
         }
         guard isPrivate(path) else {
-            throw Failure("\(subject): others can read it; run: chmod 600 \(path)")
+            throw Failure("\(subject): other users can access the file; run: chmod 600 \(path)")
         }
         let file: TextFile
         do {
             file = try TextFile(path: path, sizeBytesMax: sizeBytesMax)
         } catch .tooLarge {
-            throw Failure("\(subject): it is too long for a token; \(remedy)")
+            throw Failure("\(subject): the file is too long for a token; \(remedy)")
         } catch {
             throw Failure("\(subject): the file \(error)")
         }
@@ -53,7 +53,7 @@ package enum SecretInput {
     package static func input(prompt: String) throws(Failure) -> String {
         guard isatty(0) != 0 else { return try token(in: inputLine(), of: "the input") }
         guard tcgetattr(0, &shown) == 0 else {
-            throw Failure("the terminal can't be told to hide what is typed")
+            throw Failure("could not turn off terminal echo; use --token-file")
         }
         var hidden = shown
         hidden.c_lflag &= ~tcflag_t(ECHO)
@@ -90,7 +90,7 @@ package enum SecretInput {
             let token = WrittenValue.bare(line.text), !token.isEmpty,
             token.utf8.count <= sizeBytesMax,
             !token.unicodeScalars.contains(where: \.properties.isWhitespace)
-        else { throw Failure("there is no token in \(source); \(remedy)") }
+        else { throw Failure("no token found in \(source); \(remedy)") }
         return token
     }
 }

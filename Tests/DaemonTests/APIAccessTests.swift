@@ -83,7 +83,7 @@ struct APIAccessTests {
             try api.tokens.revoke(record.name)
             let revoked = try await ask("Bearer \(text)")
             #expect(revoked.status == 401)
-            #expect(revoked.error?.message.contains("was taken back") == true)
+            #expect(revoked.error?.message.contains("was revoked") == true)
         }
     }
 

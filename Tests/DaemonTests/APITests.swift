@@ -40,7 +40,7 @@ import Testing
             words: "POST"),
         Refused(
             method: .POST, path: "/v1/tasks", body: "{", status: 400, code: "invalid",
-            words: "no JSON"),
+            words: "not valid JSON"),
         Refused(
             method: .POST, path: "/v1/tasks", body: "{}", status: 400, code: "invalid",
             words: "spec is missing"),
@@ -102,7 +102,7 @@ import Testing
             code: "invalid", words: "stdin"),
         Refused(
             method: .GET, path: "/v1/tasks?state=running&state=asleep", status: 400,
-            code: "invalid", words: "asleep is none of queued"),
+            code: "invalid", words: "state: expected one of queued"),
         Refused(
             method: .GET, path: "/v1/tasks/abc", status: 404, code: "not_found", words: "abc"),
         Refused(
@@ -122,7 +122,7 @@ import Testing
             code: "invalid", words: "365 days"),
         Refused(
             method: .POST, path: "/v1/tokens", body: #"{"lifetime_seconds":60,"uses_max":1}"#,
-            status: 400, code: "invalid", words: "there is no field uses_max"),
+            status: 400, code: "invalid", words: "unknown field uses_max"),
         Refused(
             method: .GET, path: "/v1/tasks", headers: [("origin", "http://evil.example")],
             status: 403, code: "forbidden", words: "web pages"),

@@ -72,7 +72,7 @@ import Testing
             for _ in 0..<2 {
                 let (store, _, damage) = try DurableStore.recover(path: path, done: { _ in })
                 #expect(damage.concernsLock)
-                #expect(damage.sentences.contains { $0.contains("no vote") })
+                #expect(damage.sentences.contains { $0.contains("no longer a voter") })
                 try store.database.close()
             }
             let (store, _, _) = try DurableStore.recover(path: path, done: { _ in })

@@ -50,7 +50,7 @@ import Testing
                     .POST, "/v1/images/pull", #"{"reference":"x","name":"\#(name)"}"#),
             ] {
                 #expect(answer.status == 400)
-                #expect(answer.error?.message.contains("a digest cannot be given") == true)
+                #expect(answer.error?.message.contains("a digest cannot be assigned") == true)
             }
         }
     }

@@ -36,7 +36,7 @@ import Testing
         let failure = try #require(throws: StartFailure.self) {
             try JoinTokenSource.file(path).read()
         }
-        #expect(failure.message.contains("give the token alone"))
+        #expect(failure.message.contains("provide only the token"))
         #expect(!failure.message.contains("secret"))
     }
 

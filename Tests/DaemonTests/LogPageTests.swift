@@ -55,7 +55,7 @@ import Testing
                 isGapCertain: isCertain)
             let text = String(buffer: try page.buffer(of: look))
             #expect(text.contains("some output is missing") == isCertain, "\(text)")
-            #expect(text.contains("if the task had written more") != isCertain, "\(text)")
+            #expect(text.contains("any later output") != isCertain, "\(text)")
             #expect(text.contains("\"hasGap\":true"), "\(text)")
         }
     }

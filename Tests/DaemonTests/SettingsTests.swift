@@ -117,7 +117,7 @@ import Testing
             let file = "\(path)/\(name)"
             try FileManager.default.createSymbolicLink(atPath: file, withDestinationPath: name)
             let failure = #expect(throws: StartFailure.self, "\(name)") { try read() }
-            #expect(failure?.message.hasPrefix("\(file): can't be read (") == true)
+            #expect(failure?.message.hasPrefix("\(file): could not read the file (") == true)
             #expect(try FileManager.default.destinationOfSymbolicLink(atPath: file) == name)
         }
     }
@@ -159,7 +159,7 @@ extension DataDirectoryTests {
         #expect(FileManager.default.createFile(atPath: "\(folder)/notes.txt", contents: nil))
         #expect(message(folder).contains("notes.txt"), "it belongs to somebody else")
         #expect(!FileManager.default.fileExists(atPath: "\(folder)/lock"), "it stays as it was")
-        #expect(message("\(folder)/notes.txt").contains("is no directory"))
+        #expect(message("\(folder)/notes.txt").contains("not a directory"))
         #expect(message("\(folder)/notes.txt/x").contains("Not a directory"))
         let long = "\(folder)/" + String(repeating: "x", count: 108 - folder.utf8.count)
         #expect(message(long).contains("too long"))

@@ -31,7 +31,7 @@ struct APIMiddleware: RouterMiddleware {
         } catch is CancellationError {
             return try answer(
                 .serviceUnavailable, "unavailable",
-                "this node is starting or going down; ask another, or ask again")
+                "this node is starting or shutting down; try again, or use another node")
         } catch let error as HTTPError {
             return try answer(error, to: request)
         }
@@ -63,23 +63,23 @@ struct APIMiddleware: RouterMiddleware {
             guard allowed.isEmpty else {
                 var response = try answer(
                     .methodNotAllowed, "method_not_allowed",
-                    "\(path) does not take \(request.method); it takes "
+                    "\(path) does not support \(request.method); it supports "
                         + allowed.joined(separator: " and "))
                 response.headers[.allow] = allowed.joined(separator: ", ")
                 return response
             }
             return try answer(
-                .notFound, "not_found", "there is no \(path); \(APIPaths.description) lists all")
+                .notFound, "not_found", "unknown path \(path); see \(APIPaths.description)")
         case .contentTooLarge:
             return try answer(
                 .contentTooLarge, "too_large",
-                "the request's body is larger than \(APIPaths.bodySizeBytesMax >> 20) MiB; put "
-                    + "large inputs into a volume")
+                "the request body is larger than \(APIPaths.bodySizeBytesMax >> 20) MiB; put "
+                    + "large inputs in a volume")
         case .forbidden:
             return try answer(
                 .forbidden, "forbidden",
-                "requests of web pages are refused; use the client, or a program on this machine "
-                    + "that names it by a loopback address")
+                "requests from web pages are not allowed; use the client, or a local program "
+                    + "that connects to a loopback address")
         default:
             return try answer(error.status, "invalid", error.body ?? "\(error.status)")
         }

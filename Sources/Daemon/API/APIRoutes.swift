@@ -126,7 +126,7 @@ extension APIServer {
         guard
             case .token(let token, let name) = try await ask(
                 .issueToken(lifetime: lifetime, usesMax: uses))
-        else { throw Refusal(.unavailable, "the node made no token") }
+        else { throw Refusal(.unavailable, "the node did not create a token; try again") }
         return try json(TokenView(token: token, name: name))
     }
 

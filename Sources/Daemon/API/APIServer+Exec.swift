@@ -34,8 +34,9 @@ extension APIServer {
         }
         guard let status else { throw Refusal(.notFound, "there is no task \(fragment)") }
         guard status.spec.options.hasInput || status.spec.options.terminal != nil else {
+            // Clients stop reattaching when the message contains "input".
             throw Refusal(
-                .invalid, "task \(id) takes no input; run it with --stdin or --tty")
+                .invalid, "task \(id) does not accept input; run it with --stdin or --tty")
         }
         return try await frames(of: request, to: id, .input)
     }
@@ -45,7 +46,9 @@ extension APIServer {
     ) async throws -> Response {
         // Refusals come before the headers, so that they can be errors.
         guard case .call(let call, let answer) = try await ask(.openCall(task, target))
-        else { throw Refusal(.unavailable, "the call was not answered") }
+        else {
+            throw Refusal(.unavailable, "the exec or attach request got no response; try again")
+        }
         let place = try APIServer.place(in: answer)
         let server = self
         return Response(
@@ -75,7 +78,8 @@ extension APIServer {
         case .refused(.overloaded, let reason): throw Refusal(.overloaded, reason)
         case .refused(.invalid, let reason): throw Refusal(.invalid, reason)
         case .refused(.gone, let reason): throw Refusal(.conflict, reason)
-        case .output, .taken, .done: throw Refusal(.unavailable, "the call was not answered")
+        case .output, .taken, .done:
+            throw Refusal(.unavailable, "the exec or attach request got no response; try again")
         }
     }
 
@@ -128,7 +132,7 @@ extension APIServer {
         of answer: CallAnswer, after place: UInt64
     ) throws -> (ByteBuffer, next: UInt64?) {
         guard case .output(let runs, let next, let end) = answer else {
-            var reason = "the call has ended"
+            var reason = "the session has ended"
             if case .refused(_, let text) = answer { reason = text }
             return (try line(CallFrame(exitCode: 125, failure: reason)), nil)
         }
@@ -167,13 +171,13 @@ extension APIServer {
         let call = try call(text)
         let parameters = request.uri.queryParameters
         guard let place = parameters.get("at").flatMap({ UInt64($0) }) else {
-            throw InvalidInput("at: say at which byte of the input the body begins")
+            throw InvalidInput("at: expected the byte offset in the input at which the body starts")
         }
         let isEnd: Bool
         switch parameters.get("end") {
         case nil, "false": isEnd = false
         case "true": isEnd = true
-        case let other?: throw InvalidInput("end: \(other) is neither true nor false")
+        case let other?: throw InvalidInput("end: expected true or false, got \(other)")
         }
         let bytes: [UInt8]
         do {
@@ -181,11 +185,12 @@ extension APIServer {
             bytes = Array(buffer.readableBytesView)
         } catch is NIOTooManyBytesError {
             throw InvalidInput(
-                "the body holds more than \(APIServer.inputSizeBytesMax >> 10) KiB of input")
+                "the request body is larger than \(APIServer.inputSizeBytesMax >> 10) KiB; send "
+                    + "the input in smaller parts")
         }
         switch try await answer(of: call, to: .write(bytes, at: place, isEnd: isEnd)) {
         case .taken(let taken): return try json(InputView(taken: taken))
-        default: throw Refusal(.unavailable, "the input was not answered")
+        default: throw Refusal(.unavailable, "the input was not acknowledged; try again")
         }
     }
 
@@ -198,7 +203,9 @@ extension APIServer {
     }
 
     private func call(_ text: String) throws -> Call {
-        guard let call = Call(text) else { throw Refusal(.notFound, "there is no call \(text)") }
+        guard let call = Call(text) else {
+            throw Refusal(.notFound, "there is no exec or attach session \(text)")
+        }
         return call
     }
 
@@ -210,7 +217,7 @@ extension APIServer {
 
     private func ask(_ call: Call, to command: CallCommand) async throws -> CallAnswer {
         guard case .call(_, let answer) = try await ask(.call(call, command)) else {
-            throw Refusal(.unavailable, "the call was not answered")
+            throw Refusal(.unavailable, "the exec or attach request got no response; try again")
         }
         return answer
     }

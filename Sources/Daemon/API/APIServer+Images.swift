@@ -63,7 +63,7 @@ extension APIServer {
     private static func name(_ text: String) throws -> ImageName {
         guard let name = ImageName(text) else {
             throw InvalidInput(
-                "name: \(text.isEmpty ? "''" : text) is no name of an image; write NAME or "
+                "name: \(text.isEmpty ? "''" : text) is not a valid image name; use NAME or "
                     + "NAME:TAG, in lower case")
         }
         return name
@@ -95,13 +95,13 @@ extension APIServer {
 
     /// `NAME@DIGEST` must mean what the registry has under that digest, and nothing else.
     private static let digestIsNoName = InvalidInput(
-        "name: a digest cannot be given to an image; write NAME or NAME:TAG")
+        "name: a digest cannot be assigned to an image; use NAME or NAME:TAG")
 
     private func pullImage(_ request: Request) async throws -> Response {
         let body: PullRequest = try await decode(request)
         guard let reference = RegistryReference(body.reference) else {
             throw InvalidInput(
-                "reference: \(body.reference) names no image in a registry; write "
+                "reference: \(body.reference) is not a valid image reference; use "
                     + "[HOST[:PORT]/]PATH[:TAG][@DIGEST]")
         }
         let name = try body.name.map(APIServer.name) ?? reference.name
@@ -136,14 +136,18 @@ extension APIServer {
         let entry = try await driver.read { $0.image(named: name) }
         guard let entry, let digest = entry.digest,
             case .imageCopies(let copies) = try await ask(.copyImage(name))
-        else { throw Refusal(.conflict, "the name \(name) was taken away meanwhile") }
+        else {
+            throw Refusal(
+                .conflict, "the image name \(name) was removed during this request; try again")
+        }
         let wanted = try await driver.read { node in
             min(2, node.nodes(at: NodeDriver.now).count { ![.left, .evicted].contains($0.state) })
         }
         var view = ImageView(name, digest, entry, isHere: true)
         view.copies = copies
         if copies < wanted {
-            view.notice = "only \(copies) of \(wanted) disks are known to hold the image so far"
+            view.notice =
+                "only \(copies) of \(wanted) disks are known to hold the image so far"
         }
         return view
     }

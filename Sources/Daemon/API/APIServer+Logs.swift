@@ -42,8 +42,8 @@ extension APIServer {
         else {
             throw Refusal(
                 .notFound,
-                "there is no output of attempt \(number) of \(id); its attempts are listed by: "
-                    + "client status \(id)")
+                "task \(id) has no output for attempt \(number); list its attempts with: client "
+                    + "status \(id)")
         }
         return attempt.token
     }
@@ -123,7 +123,7 @@ extension APIServer {
         guard
             case .log(let chunk, let attempt) = try await ask(
                 .readLog(id, attempt: wanted, from: start, waitAtMost: wait))
-        else { throw Refusal(.unavailable, "the log was not answered") }
+        else { throw Refusal(.unavailable, "the log request got no response; try again") }
         let isGapCertain = chunk.hasGap(after: start)
         var gap = isGapCertain
         var next = AttemptCursor(attempt: attempt, place: chunk.next)
@@ -137,7 +137,9 @@ extension APIServer {
             status.state.isTerminal
                 || (attempt == nil ? status.started != nil : status.token != attempt)
         }
-        guard let status else { throw Refusal(.notFound, "task \(id) was collected") }
+        guard let status else {
+            throw Refusal(.notFound, "task \(id) was removed because its retention time ended")
+        }
         // Said once, when the reader goes on or is done; until then it looks here again.
         if status.token != attempt || status.state.isTerminal { gap = gap || chunk.isCut }
         if status.token != attempt, status.token != nil {

@@ -18,12 +18,12 @@ extension APIServer {
         }
         for state in TaskState.allCases {
             text.add(
-                "magpie_tasks", .gauge, help: "Tasks that this node knows of, by state.",
+                "magpie_tasks", .gauge, help: "Tasks known to this node, by state.",
                 labels: [("state", state.rawValue)], value: Double(tasks[state] ?? 0))
         }
         for state in [MemberState.alive, .suspect, .dead, .left, .evicted] {
             text.add(
-                "magpie_nodes", .gauge, help: "Members of the cluster as this node sees them.",
+                "magpie_nodes", .gauge, help: "Cluster members known to this node, by state.",
                 labels: [("state", state.rawValue)],
                 value: Double(nodes.count { $0.state == state }))
         }
@@ -32,16 +32,16 @@ extension APIServer {
             "magpie_tasks_held", .gauge, help: "Tasks that this node runs or has claimed.",
             value: Double(own?.runningCount ?? 0))
         text.add(
-            "magpie_load_ratio", .gauge, help: "The share of this node that is reserved.",
+            "magpie_load_ratio", .gauge, help: "Fraction of this node's capacity that is reserved.",
             value: own?.load ?? 0)
         text.add(
-            "magpie_lock_lease", .gauge, help: "1 when this node holds a lease.",
+            "magpie_lock_lease", .gauge, help: "1 if this node holds a lease, else 0.",
             value: hasLease ? 1 : 0)
         text.add(
-            "magpie_lock_leader", .gauge, help: "1 when this node leads the lock.",
+            "magpie_lock_leader", .gauge, help: "1 if this node is the lock's leader, else 0.",
             value: own?.isLeader == true ? 1 : 0)
         text.add(
-            "magpie_event_streams", .gauge, help: "Streams of events that clients listen to.",
+            "magpie_event_streams", .gauge, help: "Open client event streams.",
             value: Double(try await driver.followerCount()))
         return APIServer.plain(text.text, type: "text/plain; version=0.0.4; charset=utf-8")
     }

@@ -27,13 +27,13 @@ extension APIServer {
         guard let node = found.first else {
             throw Refusal(
                 .notFound,
-                "there is no node \(wanted); give its name, or the first digits of its ID")
+                "there is no node \(wanted); use a node name, or the first digits of a node ID")
         }
         guard found.count == 1 else {
             let list = found.map { "\($0.id) (\($0.name), \($0.state.rawValue))" }.joined(
                 separator: ", ")
             throw Refusal(
-                .conflict, "\(wanted) may mean any of \(list); give more of the ID")
+                .conflict, "node \(wanted) is ambiguous: it matches \(list); use more of the ID")
         }
         return node
     }
@@ -44,7 +44,7 @@ extension APIServer {
         guard
             case .evicted(let evicted) = try await ask(
                 .evict(node.id, isCascading: wish.cascade))
-        else { throw Refusal(.unavailable, "the node evicted nobody") }
+        else { throw Refusal(.unavailable, "no node was evicted; try again") }
         let nodes = try await driver.read { $0.nodes(at: NodeDriver.now) }
         let others = evicted.filter { $0 != node.id }.map { other in
             nodes.first { $0.id == other }?.name ?? "\(other)"

@@ -56,7 +56,7 @@ extension APIServer {
         let wanted = try parameters.getAll("state").map { text in
             guard let state = TaskState(rawValue: text) else {
                 let all = TaskState.allCases.map(\.rawValue).joined(separator: ", ")
-                throw InvalidInput("state: \(text) is none of \(all)")
+                throw InvalidInput("state: expected one of \(all), got \(text)")
             }
             return state
         }
@@ -69,14 +69,14 @@ extension APIServer {
         var id: TaskID?
         if let text = body.id {
             guard let chosen = TaskID(text) else {
-                throw InvalidInput("id: \(text) is no UUID of version 7")
+                throw InvalidInput("id: expected a version 7 UUID, got \(text)")
             }
             id = chosen
         }
         let reply = try await ask(.submit(spec, id: id, ack: try ackLevel(body.ack)))
         guard case .submitted(let task, let copies) = reply,
             let status = try await driver.read({ $0.task(task) })
-        else { throw Refusal(.unavailable, "the submission was not answered") }
+        else { throw Refusal(.unavailable, "the submission was not confirmed; try again") }
         return try json(
             SubmitReply(
                 task: TaskView(status), copies: copies,
@@ -100,8 +100,8 @@ extension APIServer {
             }
             if node.configuration.takesTasks, !node.hasLease {
                 parts.append(
-                    "this node can't reach the lock's voters: the task starts when it or another "
-                        + "node can")
+                    "this node cannot reach the lock's voters; the task starts once this or "
+                        + "another node can")
             }
             // Nodes may join later: it is taken in all the same.
             if let hindrance = node.hindranceEverywhere(to: task, at: NodeDriver.now) {
@@ -120,7 +120,7 @@ extension APIServer {
         var wait: Duration = .zero
         if let text = request.uri.queryParameters.get("wait") {
             guard let seconds = Int(text), seconds >= 0 else {
-                throw InvalidInput("wait: \(text) is no count of seconds")
+                throw InvalidInput("wait: expected a number of seconds, got \(text)")
             }
             wait = .seconds(min(seconds, 3_600))
         }

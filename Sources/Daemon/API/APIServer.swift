@@ -98,9 +98,11 @@ struct APIServer: Sendable {
         }
         guard found.count == 1 else {
             let list = found.map { "\($0)" }.joined(separator: ", ")
-            let more = found.count < TableReplica.matchesMax ? "" : " and perhaps more"
+            let more = found.count < TableReplica.matchesMax ? "" : " and possibly more"
             throw Refusal(
-                .conflict, "\(fragment) may mean any of \(list)\(more); give more of the ID")
+                .conflict,
+                "task ID \(fragment) is ambiguous: it matches \(list)\(more); use more of "
+                    + "the ID")
         }
         return first
     }
@@ -109,7 +111,8 @@ struct APIServer: Sendable {
     static func noTask(_ fragment: String) -> Refusal {
         Refusal(
             .notFound,
-            "there is no task \(fragment) here; ended ones are kept for 1 h, or as --retain says")
+            "there is no task \(fragment) on this node; finished tasks are kept for 1 h, or as "
+                + "set by --retain")
     }
 
     /// Reads a request's body; a field that it can't have is refused.
@@ -122,10 +125,10 @@ struct APIServer: Sendable {
             unknown = try JSONDecoder().decode(
                 UnknownFields.self, from: data, configuration: Body.self)
         } catch let error as DecodingError {
-            throw InvalidInput("the request's body can't be read: \(APIServer.words(for: error))")
+            throw InvalidInput("invalid request body: \(APIServer.words(for: error))")
         }
         if let name = unknown.names.first {
-            throw InvalidInput("there is no field \(name); \(APIPaths.description) lists all")
+            throw InvalidInput("unknown field \(name); see \(APIPaths.description)")
         }
         return body
     }
@@ -152,7 +155,7 @@ struct APIServer: Sendable {
         case .valueNotFound(_, let context):
             return "the field \(place(context.codingPath)) has no value"
         case .dataCorrupted(let context) where context.codingPath.isEmpty:
-            return "it is no JSON, or a number in it is out of range"
+            return "it is not valid JSON, or a number is out of range"
         case .dataCorrupted(let context):
             return "the field \(place(context.codingPath)): \(context.debugDescription)"
         @unknown default:

@@ -42,11 +42,11 @@ struct LogQuery {
         case nil: break
         case "stdout": filter.stream = .stdout
         case "stderr": filter.stream = .stderr
-        case .some(let text): throw InvalidInput("stream: \(text) is neither stdout nor stderr")
+        case .some(let text): throw InvalidInput("stream: expected stdout or stderr, got \(text)")
         }
         if let text = parameters.get("attempt") {
             guard let count = UInt32(text) else {
-                throw InvalidInput("attempt: \(text) is no number")
+                throw InvalidInput("attempt: expected a number, got \(text)")
             }
             number = Int(count)
         }
@@ -54,14 +54,15 @@ struct LogQuery {
         filter.until = try parameters.get("until").map { try LogQuery.time($0) }
         if let text = parameters.get("from") {
             guard let from = AttemptCursor(text) else {
-                throw InvalidInput("from: \(text) is no cursor of a frame")
+                throw InvalidInput("from: expected the cursor of a log frame, got \(text)")
             }
             attempt = from.attempt
             start = .at(from.place)
         } else if let text = parameters.get("tail"), text != "all" {
             guard let count = UInt32(text), count <= LogStart.linesMax else {
                 throw InvalidInput(
-                    "tail: \(text) is no count of lines up to \(LogStart.linesMax), nor all")
+                    "tail: expected 'all' or a number of lines up to \(LogStart.linesMax), got "
+                        + "\(text)")
             }
             start = .lastLines(count, of: filter.stream)
         }
@@ -71,7 +72,7 @@ struct LogQuery {
         switch parameters.get(name) {
         case nil, "false": return false
         case "true": return true
-        case .some(let text): throw InvalidInput("\(name): \(text) is neither true nor false")
+        case .some(let text): throw InvalidInput("\(name): expected true or false, got \(text)")
         }
     }
 

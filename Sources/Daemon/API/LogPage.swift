@@ -17,11 +17,12 @@ struct LogPage {
     private var attempt: FencingToken?
 
     static let gapNotice =
-        "some output is missing here: it was rotated away before it was read, or never copied"
+        "some output is missing here: it was rotated out before it was read, or never copied"
     static let doubtNotice =
-        "a node was lost here; if the task had written more on it than was read, that is missing"
+        "a node was lost here; any later output that the task wrote on it is missing"
     static let copyNotice =
-        "the node that has the output does not answer; this is the end of it, as other nodes keep it"
+        "the node that has the output is not responding; showing the end of the log from copies "
+        + "on other nodes"
 
     init(query: LogQuery, isFramed: Bool) {
         self.query = query

@@ -56,7 +56,8 @@ struct PullStream: Sendable {
             return PullFrame(image: try await pull(monitor))
         } catch {
             let refusal =
-                error as? Refusal ?? Refusal(.unavailable, "this node is going down; ask another")
+                error as? Refusal
+                ?? Refusal(.unavailable, "this node is shutting down; use another node")
             let body = ErrorBody(
                 code: APIMiddleware.word(for: refusal.code), message: refusal.message)
             return PullFrame(error: body.error)

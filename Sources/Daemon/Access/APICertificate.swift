@@ -29,11 +29,11 @@ struct APICertificate: Sendable {
     static func load(certificate: String, key: String) throws -> APICertificate {
         let mode = magpie_mode(key)
         guard mode >= 0 else {
-            throw StartFailure("--api-key \(key): there is no such file, or it can't be read")
+            throw StartFailure("--api-key \(key): the file is missing or unreadable")
         }
         guard mode & 0o007 == 0 else {
             throw StartFailure(
-                "--api-key \(key): everybody on this machine can read it; run: chmod 600 \(key)")
+                "--api-key \(key): the file is accessible to all users; run: chmod 600 \(key)")
         }
         do {
             return try APICertificate(
@@ -41,8 +41,8 @@ struct APICertificate: Sendable {
                 key: try NIOSSLPrivateKey(bytes: pem(at: key), format: .pem))
         } catch {
             throw StartFailure(
-                "--api-cert \(certificate), --api-key \(key): these are no certificate in PEM and "
-                    + "the key that belongs to it (\(error))")
+                "--api-cert \(certificate), --api-key \(key): could not load a PEM certificate "
+                    + "and its matching key (\(error))")
         }
     }
 
@@ -56,12 +56,13 @@ struct APICertificate: Sendable {
     {
         let file = "\(directory)/\(DataDirectory.apiCertificateName)"
         let remedy =
-            "move it away, and the node makes a new certificate: clients must then log in again"
+            "move it away to have the node create a new certificate; clients must then log in "
+            + "again"
         if let data = try DataDirectory.read(file, remedy: remedy) {
             guard let kept = try? JSONDecoder().decode(Kept.self, from: data),
                 let certificate = try? kept.opened()
             else {
-                throw StartFailure("\(file): damaged; \(remedy)")
+                throw StartFailure("\(file): the file is corrupt; \(remedy)")
             }
             return certificate
         }

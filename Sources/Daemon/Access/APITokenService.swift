@@ -24,10 +24,10 @@ final class APITokenService: Sendable {
     init(dataDirectory: String) throws {
         file = "\(dataDirectory)/\(DataDirectory.apiTokensName)"
         var state = State()
-        let remedy = "move it away, and make new tokens with 'daemon api-token'"
+        let remedy = "move it away, and create new tokens with 'daemon api-token'"
         if let data = try DataDirectory.read(file, remedy: remedy) {
             guard let store = try? JSONDecoder().decode(APITokenStore.self, from: data) else {
-                throw StartFailure("\(file): damaged; \(remedy)")
+                throw StartFailure("\(file): the file is corrupt; \(remedy)")
             }
             state.store = store
         }
@@ -44,7 +44,7 @@ final class APITokenService: Sendable {
         _ role: APIRole, lifetime: Duration
     ) throws -> (text: String, record: APITokenRecord) {
         guard lifetime > .zero, lifetime <= APITokenService.lifetimeMax else {
-            throw Refusal(.invalid, "a token lives for a second at least, and ten years at most")
+            throw Refusal(.invalid, "a token's lifetime must be between one second and ten years")
         }
         let now = NodeDriver.wallTime
         let secret = (0..<APITokenStore.secretSizeBytes).map { _ in UInt8.random(in: 0...255) }
@@ -84,12 +84,12 @@ final class APITokenService: Sendable {
         case .full:
             Refusal(
                 .overloaded,
-                "this node has \(APITokenStore.recordsMax) tokens already; take one back with "
+                "this node already has \(APITokenStore.recordsMax) API tokens; revoke one with "
                     + "'daemon api-token revoke'")
         case .unknown:
-            Refusal(.notFound, "there is no such token here; see 'daemon api-token list'")
+            Refusal(.notFound, "no such token on this node; see 'daemon api-token list'")
         case .ambiguous:
-            Refusal(.conflict, "several tokens are called so; give more of the name")
+            Refusal(.conflict, "several tokens match this prefix; use more of the name")
         }
     }
 
@@ -111,7 +111,7 @@ final class APITokenService: Sendable {
         switch verdict {
         case .good(let record): return record
         case .expired(let record): throw .spent(record, "has expired")
-        case .revoked(let record): throw .spent(record, "was taken back")
+        case .revoked(let record): throw .spent(record, "was revoked")
         case .unknown: throw .wrongToken
         case nil: throw .tooManyWrong
         }

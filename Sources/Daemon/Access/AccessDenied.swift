@@ -9,29 +9,31 @@ struct AccessDenied: Error {
 
     static let noToken = AccessDenied(
         status: .unauthorized, code: "unauthorized",
-        message: "this node wants a token: log in with 'client login HOST:PORT'; "
-            + "'daemon api-token' on the node makes one")
+        message: "this node requires an API token; create one on the node with 'daemon api-token', "
+            + "then run 'client login HOST:PORT'")
 
     static let wrongToken = AccessDenied(
         status: .unauthorized, code: "unauthorized",
-        message: "this node does not know the token: tokens are good on the node that has made "
-            + "them; make one there with 'daemon api-token'")
+        message:
+            "unknown API token; a token is valid only on the node that created it, so create one "
+            + "on this node with 'daemon api-token'")
 
     static func spent(_ record: APITokenRecord, _ what: String) -> AccessDenied {
         AccessDenied(
             status: .unauthorized, code: "unauthorized",
-            message: "the token \(record.name) \(what); make a new one with 'daemon api-token'")
+            message: "the token \(record.name) \(what); create a new one with 'daemon api-token'")
     }
 
     static let tooManyWrong = AccessDenied(
         status: .tooManyRequests, code: "overloaded",
-        message: "too many wrong tokens came from this address; try again in a minute")
+        message: "too many invalid tokens from this address; try again in a minute")
 
     static func tooLittle(_ record: APITokenRecord, needs role: APIRole) -> AccessDenied {
         AccessDenied(
             status: .forbidden, code: "forbidden",
-            message: "this needs the role \(role.rawValue), and the token \(record.name) has "
-                + "\(record.role.rawValue); make another one with 'daemon api-token --role "
-                + "\(role.rawValue)'")
+            message:
+                "this request requires the role \(role.rawValue), but token \(record.name) has "
+                + "the role \(record.role.rawValue); create one with 'daemon api-token "
+                + "--role \(role.rawValue)'")
     }
 }

@@ -12,7 +12,7 @@ enum StandardOutput {
     static func flush() throws {
         guard fflush(nil) != 0, errno != EPIPE else { return }
         throw StartFailure(
-            "could not write to standard output: \(String(cString: strerror(errno)))")
+            "can't write to standard output: \(String(cString: strerror(errno)))")
     }
 }
 

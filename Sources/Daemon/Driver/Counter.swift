@@ -33,13 +33,13 @@ enum Counter: Hashable, Sendable {
         switch self {
         case .datagramsSent: "Datagrams sent to other nodes."
         case .framesSent: "Frames sent to other nodes over streams."
-        case .packetsDropped: "Packets of others that were not taken in."
-        case .streamsRefused: "Streams between nodes, and frames on them, that were not taken."
-        case .claimsRequested: "Tasks that the lock was asked for."
-        case .claimsGranted: "Claims that the lock granted."
-        case .claimsDenied: "Claims that the lock denied."
-        case .leasesLapsed: "Leases that ended before they could be renewed."
-        case .leasesExtended: "Renewals of the lease."
+        case .packetsDropped: "Incoming packets dropped, by reason."
+        case .streamsRefused: "Node-to-node streams and frames rejected, by reason."
+        case .claimsRequested: "Task claims requested from the lock."
+        case .claimsGranted: "Task claims granted by the lock."
+        case .claimsDenied: "Task claims denied by the lock."
+        case .leasesLapsed: "Leases that expired before they could be renewed."
+        case .leasesExtended: "Lease renewals."
         }
     }
 

@@ -11,7 +11,9 @@ extension NodeDriver {
         do {
             return try KeyFiles(path: dataDirectory).drawNextKey()
         } catch {
-            throw Refusal(.storage, "the new key could not be written (\(error))")
+            throw Refusal(
+                .storage,
+                "could not save the new key (\(error)); check the disk at \(dataDirectory)")
         }
     }
 
@@ -20,16 +22,21 @@ extension NodeDriver {
         let files = KeyFiles(path: dataDirectory)
         do {
             try files.keep(key)
-            logger.info("key renewed", metadata: ["key": "\(key.id)"])
+            logger.info("key rotated", metadata: ["key": "\(key.id)"])
         } catch {
             // The next start finds both, and the database says which of them counts.
-            logger.error("the renewed key could not take its place: \(error)")
+            logger.error(
+                "could not replace the old key file; the next start uses the new key: \(error)")
         }
         do {
             guard let seed = try files.seed(of: key) else { return }
             transport.replaceIdentity(try StreamIdentity(seed: seed))
         } catch {
-            logger.error("streams go on under the former key, which others refuse: \(error)")
+            logger.error(
+                """
+                could not switch streams to the new key (\(error)); other nodes reject the old one, \
+                so restart the daemon
+                """)
         }
     }
 }

@@ -449,7 +449,7 @@ final class NodeDriver: @unchecked Sendable {
         try await loop.submit { [self] in
             guard node != nil else { throw CancellationError() }
             guard followers.count < NodeDriver.followersMax else {
-                throw Refusal(.overloaded, "too many streams of events; try again later")
+                throw Refusal(.overloaded, "too many open event streams; try again later")
             }
             lastWatcher += 1
             let number = lastWatcher

@@ -23,13 +23,14 @@ struct ImagePruner: Sendable {
                 let removal = try await prune(limitBytes: limitBytes)
                 if removal.sizeBytesAfter > limitBytes {
                     notice(
-                        "images take \(removal.sizeBytesAfter >> 20) MiB, more than --image-max: "
-                            + "all of them are in use, or kept for the cluster")
+                        "images use \(removal.sizeBytesAfter >> 20) MiB, more than --image-max, "
+                            + "but all are in use or kept for the cluster; raise the limit, or "
+                            + "remove image names")
                 }
             } catch is CancellationError {
                 return
             } catch {
-                notice("images can't be removed: \(error)")
+                notice("could not remove unused images: \(error)")
             }
         }
     }

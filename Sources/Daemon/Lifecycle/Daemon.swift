@@ -109,7 +109,7 @@ enum Daemon {
 
     static func purge(_ dataDirectory: String) throws {
         guard FileManager.default.fileExists(atPath: dataDirectory) else {
-            throw StartFailure("--data-dir \(dataDirectory): there is no such directory")
+            throw StartFailure("--data-dir \(dataDirectory): no such directory")
         }
         let directory = try DataDirectory(dataDirectory)
         try becomeRoot(for: dataDirectory)
@@ -213,7 +213,7 @@ enum Daemon {
 
     private static func joinToken(_ text: String) throws -> JoinToken {
         guard let token = JoinToken(text) else {
-            throw StartFailure("join: the token is malformed; copy it whole, from mgp1- on")
+            throw StartFailure("join: the token is malformed; copy all of it, starting with mgp1-")
         }
         return token
     }
@@ -294,8 +294,8 @@ enum Daemon {
         guard let cluster = node.clusterID, let text = join?.token.readIfAtHand() else { return }
         guard try joinToken(text).cluster == cluster else {
             throw StartFailure(
-                "join: the data directory belongs to another cluster than the token; choose an "
-                    + "empty one with --data-dir")
+                "join: the data directory belongs to another cluster than the token; use an "
+                    + "empty directory with --data-dir")
         }
     }
 

@@ -66,7 +66,7 @@ enum RestartAddress: Equatable {
         let former = known.own?.host ?? "none"
         if found.mayGetBetter {
             logger.info(
-                "this machine does not have the node's address (\(former)); the node waits for it")
+                "this machine does not have the node's address (\(former)) yet; waiting for it")
         }
         for _ in 0..<Int(wait / lookInterval) where found.mayGetBetter {
             try await Task.sleep(for: lookInterval)
@@ -78,22 +78,21 @@ enum RestartAddress: Equatable {
         case .moved(let ip):
             logger.warning(
                 """
-                others knew this node by the address \(former), which this machine does not have; from \
-                now on it is \(PeerAddress(ip: ip, port: 0).host). If that is wrong, name the right one \
-                with --advertise
+                this machine no longer has the node's address \(former); advertising \
+                \(PeerAddress(ip: ip, port: 0).host) instead. If that is wrong, set --advertise
                 """)
             return ip
         case .cutOff(let ip):
             logger.warning(
                 """
-                this machine has no address that leads to the other members; the node goes on as \
-                \(former), as before. If the machine gets another one, start the daemon again
+                this machine has no route to the other members; still advertising \(former). If the \
+                machine gets a different address, restart the daemon
                 """)
             return ip
         case .none:
             throw StartFailure(
-                "this machine has no address by which other members can reach it; see to its network, "
-                    + "or name one with --advertise HOST:PORT, and start the daemon again")
+                "this machine has no address that other members can reach; check its network, or "
+                    + "set --advertise HOST:PORT, and restart the daemon")
         }
     }
 

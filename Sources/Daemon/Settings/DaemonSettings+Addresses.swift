@@ -8,9 +8,11 @@ extension DaemonSettings {
     /// Reads HOST:PORT; a name stands for the first of its addresses.
     static func address(_ text: String, option: String) throws -> PeerAddress {
         let (host, port) = try hostAndPort(text, option: option)
-        guard let port else { throw StartFailure("\(option) \(text): write HOST:PORT") }
+        guard let port else { throw StartFailure("\(option) \(text): expected HOST:PORT") }
         guard let first = addresses(of: host).first else {
-            throw StartFailure("\(option) \(text): the name \(host) can't be resolved")
+            throw StartFailure(
+                "\(option) \(text): could not resolve \(host); check the spelling, or use an IP "
+                    + "address")
         }
         return PeerAddress(ip: first, port: port)
     }
@@ -30,8 +32,8 @@ extension DaemonSettings {
         }
         guard !found.isEmpty else {
             throw StartFailure(
-                "join \(texts.joined(separator: " ")): no name of a seed can be resolved; check "
-                    + "the spelling, or give IP addresses")
+                "join \(texts.joined(separator: " ")): could not resolve any seed; check the "
+                    + "spelling, or use IP addresses")
         }
         return found
     }
@@ -39,12 +41,12 @@ extension DaemonSettings {
     private static func hostAndPort(
         _ text: String, option: String
     ) throws -> (host: String, port: UInt16?) {
-        let malformed = StartFailure("\(option) \(text): write HOST:PORT")
+        let malformed = StartFailure("\(option) \(text): expected HOST:PORT")
         var host = text[...]
         var port: UInt16?
         let isBareAddress = text.filter { $0 == ":" }.count > 1 && !text.hasPrefix("[")
         guard !isBareAddress else {
-            throw StartFailure("\(option) \(text): write [ADDRESS]:PORT for IPv6")
+            throw StartFailure("\(option) \(text): expected [ADDRESS]:PORT for IPv6")
         }
         if let colon = text.lastIndex(of: ":"), !text.hasSuffix("]") {
             guard let number = UInt16(text[text.index(after: colon)...]) else { throw malformed }

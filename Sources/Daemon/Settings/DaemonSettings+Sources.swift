@@ -38,8 +38,8 @@ extension DaemonSettings {
         let values = try parse(file, path: path)
         guard values["token"] == nil || SecretInput.isPrivate(path) else {
             throw StartFailure(
-                "--config \(path): holds a token, and others can read it; take the token out (a "
-                    + "member needs none), or run: chmod 600 \(path)")
+                "--config \(path): the file contains a token and other users can access it; "
+                    + "remove the token (a member needs none), or run: chmod 600 \(path)")
         }
         return values
     }
@@ -57,11 +57,11 @@ extension DaemonSettings {
         in line: TextFile.Line, at place: String
     ) throws -> (option: String, value: String) {
         guard let (key, rest) = line.text.keyAndValue else {
-            throw StartFailure("\(place): write 'option = value'")
+            throw StartFailure("\(place): expected 'option = value'")
         }
         let (option, written) = (TextFile.trimmed(key), TextFile.trimmed(rest))
         guard known.contains(option) else {
-            throw StartFailure("\(place): there is no option '\(option)'")
+            throw StartFailure("\(place): unknown option '\(option)'")
         }
         let bare = WrittenValue.bare(written)
         // A node must keep finding a directory such as "/srv/disk #2".

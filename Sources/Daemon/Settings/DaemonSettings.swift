@@ -84,20 +84,19 @@ struct DaemonSettings {
         labels = try DaemonSettings.labels(values["label"] ?? [])
         let profileName = last("profile") ?? "lan"
         guard let profile = TimingProfile(rawValue: profileName) else {
-            throw StartFailure("--profile \(profileName): write lan, wan or local")
+            throw StartFailure("--profile \(profileName): expected lan, wan or local")
         }
         self.profile = profile
         policy = try DaemonSettings.policy(
             last("steal-policy") ?? StealPolicy.all[0].name, for: profile)
         volumesAllowed = values["allow-volume"] ?? []
         for directory in volumesAllowed where !directory.isAbsolutePath {
-            throw StartFailure("--allow-volume \(directory): write an absolute path")
+            throw StartFailure("--allow-volume \(directory): expected an absolute path")
         }
         capabilitiesAllowed = try (values["allow-cap"] ?? []).map { text in
             guard let name = Capabilities.name(text) else {
                 throw StartFailure(
-                    "--allow-cap \(text): there is no such capability; write one such as NET_RAW, "
-                        + "or ALL")
+                    "--allow-cap \(text): unknown capability; use a name such as NET_RAW, or ALL")
             }
             return name
         }
@@ -106,7 +105,7 @@ struct DaemonSettings {
         let levelName = last("log-level") ?? "info"
         guard let level = Logger.Level(rawValue: levelName.lowercased()) else {
             throw StartFailure(
-                "--log-level \(levelName): write trace, debug, info, warning or error")
+                "--log-level \(levelName): expected trace, debug, info, warning or error")
         }
         logLevel = level
         takesTasks = !(try DaemonSettings.flag(last("no-tasks") ?? "false", option: "--no-tasks"))
@@ -117,7 +116,7 @@ struct DaemonSettings {
         }
         guard logSizeBytesMax >= RunnerConfiguration.logSizeBytesMin else {
             throw StartFailure(
-                "--log-max: a log has \(RunnerConfiguration.logSizeBytesMin >> 10) KiB at least")
+                "--log-max: must be at least \(RunnerConfiguration.logSizeBytesMin >> 10) KiB")
         }
         imageSizeBytesMax = try DaemonSettings.reading("--image-max") {
             try last("image-max").map { (text) throws(InvalidInput) in try Quantities.bytes(text) }
@@ -125,7 +124,7 @@ struct DaemonSettings {
         }
         guard imageSizeBytesMax >= ImagePruner.limitBytesMin else {
             throw StartFailure(
-                "--image-max: images have \(ImagePruner.limitBytesMin >> 20) MiB at least")
+                "--image-max: must be at least \(ImagePruner.limitBytesMin >> 20) MiB")
         }
         defaultRegistry = try last("default-registry").map(DaemonSettings.registry) ?? .dockerHub
         capacity = try DaemonSettings.capacity(cpus: last("cpus"), memory: last("memory"))
@@ -138,13 +137,13 @@ struct DaemonSettings {
 
     private static func labels(_ wanted: [String]) throws -> [String] {
         for label in wanted where !label.isAssignment || isUnprintable(label) {
-            throw StartFailure("--label \(label): write KEY=VALUE, without blanks")
+            throw StartFailure("--label \(label): expected KEY=VALUE, without whitespace")
         }
         let labels = Set(wanted).sorted()
         guard labels.reduce(0, { $0 + $1.utf8.count + 2 }) <= labelsSizeBytesMax else {
             throw StartFailure(
-                "--label: all labels together are longer than \(labelsSizeBytesMax) bytes; take "
-                    + "fewer or shorter ones")
+                "--label: the labels exceed \(labelsSizeBytesMax) bytes in total; use fewer or "
+                    + "shorter labels")
         }
         return labels
     }
@@ -153,7 +152,7 @@ struct DaemonSettings {
         let name = wanted ?? ProcessInfo.processInfo.hostName
         guard (1...63).contains(name.utf8.count), !isUnprintable(name) else {
             throw StartFailure(
-                "--name \(name.debugDescription): a name has 1 to 63 bytes, and no blanks or "
+                "--name \(name.debugDescription): must be 1 to 63 bytes, without whitespace or "
                     + "control characters")
         }
         return name
@@ -170,7 +169,8 @@ struct DaemonSettings {
         guard let text, text != "none" else {
             guard !isOpen else {
                 throw StartFailure(
-                    "--api-insecure-loopback: say where with --api HOST:PORT, or take it away")
+                    "--api-insecure-loopback: needs an address; add --api HOST:PORT, or remove "
+                        + "the flag")
             }
             return nil
         }
@@ -178,7 +178,7 @@ struct DaemonSettings {
         guard api.isLoopback || !isOpen else {
             throw StartFailure(
                 "--api \(text): without TLS and tokens the API is only allowed on loopback "
-                    + "(127.0.0.0/8 or [::1]); take --api-insecure-loopback away")
+                    + "(127.0.0.0/8 or [::1]); remove --api-insecure-loopback")
         }
         return api
     }
@@ -189,27 +189,29 @@ struct DaemonSettings {
         switch (certificate, key) {
         case (nil, nil): return nil
         case (let certificate?, let key?): return (certificate, key)
-        case (_?, nil): throw StartFailure("--api-cert: its key is missing; add --api-key FILE")
-        case (nil, _?): throw StartFailure("--api-key: add its certificate, --api-cert FILE")
+        case (_?, nil):
+            throw StartFailure("--api-cert: the private key is missing; add --api-key FILE")
+        case (nil, _?):
+            throw StartFailure("--api-key: the certificate is missing; add --api-cert FILE")
         }
     }
 
     private static func rootfs(_ path: String) throws -> String {
         guard path.isAbsolutePath else {
-            throw StartFailure("--rootfs \(path): write an absolute path")
+            throw StartFailure("--rootfs \(path): expected an absolute path")
         }
         var isDirectory: ObjCBool = false
         guard FileManager.default.fileExists(atPath: path, isDirectory: &isDirectory),
             isDirectory.boolValue
-        else { throw StartFailure("--rootfs \(path): there is no such directory") }
+        else { throw StartFailure("--rootfs \(path): no such directory") }
         return path
     }
 
     private static func registry(_ text: String) throws -> RegistryHost {
         guard let host = RegistryHost(text) else {
             throw StartFailure(
-                "--default-registry \(text): write HOST[:PORT] without a scheme or a path, such as "
-                    + "registry.example:5000; a host without a dot needs its port")
+                "--default-registry \(text): expected HOST[:PORT] without a scheme or a path, "
+                    + "such as registry.example:5000; a host without a dot needs a port")
         }
         return host
     }
@@ -217,7 +219,7 @@ struct DaemonSettings {
     private static func retention(_ text: String) throws -> Duration {
         let seconds = try reading("--retain") { try Quantities.seconds(text) }
         guard seconds <= Quantities.retainSecondsMax else {
-            throw StartFailure("--retain \(text): ended tasks are kept for ten years at most")
+            throw StartFailure("--retain \(text): must be at most ten years")
         }
         return .seconds(seconds)
     }
@@ -227,7 +229,7 @@ struct DaemonSettings {
     ) throws -> StealPolicy {
         guard let policy = StealPolicy.named(wanted, for: profile) else {
             let names = StealPolicy.all.map(\.name).joined(separator: ", ")
-            throw StartFailure("--steal-policy \(wanted): write one of \(names)")
+            throw StartFailure("--steal-policy \(wanted): expected one of \(names)")
         }
         return policy
     }
@@ -236,7 +238,7 @@ struct DaemonSettings {
         switch text.lowercased() {
         case "true", "1", "yes": return true
         case "false", "0", "no": return false
-        default: throw StartFailure("\(option) \(text): write true or false")
+        default: throw StartFailure("\(option) \(text): expected true or false")
         }
     }
 
@@ -244,7 +246,8 @@ struct DaemonSettings {
         var cores = Double(ProcessInfo.processInfo.activeProcessorCount)
         if let cpus {
             guard let number = try? Quantities.cpus(cpus), number >= 0.001, number <= 4_096 else {
-                throw StartFailure("--cpus \(cpus): write a count of cores, such as 4, 0.5 or 500m")
+                throw StartFailure(
+                    "--cpus \(cpus): expected a number of cores, such as 4, 0.5 or 500m")
             }
             cores = number
         }
@@ -253,8 +256,7 @@ struct DaemonSettings {
             bytes = try reading("--memory") { try Quantities.bytes(memory) }
             guard bytes >= memoryBytesMin else {
                 throw StartFailure(
-                    "--memory \(memory): a node gives tasks 4M at least; for a node that runs "
-                        + "nothing there is --no-tasks")
+                    "--memory \(memory): must be at least 4M; to run no tasks, use --no-tasks")
             }
         }
         return Resources(cpuMillis: UInt32((cores * 1_000).rounded()), memoryBytes: bytes)

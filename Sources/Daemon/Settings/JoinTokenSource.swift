@@ -19,7 +19,7 @@ enum JoinTokenSource: Equatable, Sendable {
         case (nil, nil): self = .terminal
         case (let text?, nil): self = .text(text)
         case (nil, let file?): self = .file(file)
-        case (_?, _?): throw StartFailure("join: give --token or --token-file, not both")
+        case (_?, _?): throw StartFailure("join: use --token or --token-file, not both")
         }
     }
 
@@ -39,7 +39,7 @@ enum JoinTokenSource: Equatable, Sendable {
             throw StartFailure("join: \(error.message)")
         }
         throw StartFailure(
-            "join: the token is missing; make one with `daemon token` on a member and give it "
+            "join: the token is missing; create one with 'daemon token' on a member, and pass it "
                 + "with --token-file or MAGPIE_TOKEN")
     }
 

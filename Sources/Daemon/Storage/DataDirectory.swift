@@ -17,9 +17,9 @@ struct DataDirectory: ~Copyable {
         self.path = path
         guard DataDirectory.socket(in: path).utf8.count < LocalAPI.socketPathSizeBytesMax else {
             throw StartFailure(
-                "--data-dir \(path): the path is too long for the socket in it (a socket's path "
-                    + "has \(LocalAPI.socketPathSizeBytesMax - 1) bytes at most); choose a shorter "
-                    + "one")
+                "--data-dir \(path): the path is too long for the socket in it (a socket path "
+                    + "has at most \(LocalAPI.socketPathSizeBytesMax - 1) bytes); choose a "
+                    + "shorter one")
         }
         let made = try DataDirectory.make(path)
         lock = try DataDirectory.lock(path)
@@ -38,7 +38,7 @@ struct DataDirectory: ~Copyable {
     private static func lock(_ path: String) throws -> Int32 {
         for attempt in 1...lockTriesMax {
             let descriptor = open("\(path)/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
-            guard descriptor >= 0 else { throw unusable(path, "can't be written to") }
+            guard descriptor >= 0 else { throw unusable(path, "could not write to the directory") }
             // A start that failed has perhaps removed the file meanwhile: then the lock is on nothing.
             if flock(descriptor, LOCK_EX | LOCK_NB) == 0,
                 magpie_inode("\(path)/lock") == magpie_inode("/proc/self/fd/\(descriptor)")
@@ -72,7 +72,8 @@ struct DataDirectory: ~Copyable {
         if FileManager.default.fileExists(atPath: path, isDirectory: &isDirectory) {
             guard isDirectory.boolValue else {
                 throw StartFailure(
-                    "--data-dir \(path): is no directory; choose another path, or move the file away"
+                    "--data-dir \(path): not a directory; choose another path, or move the file "
+                        + "away"
                 )
             }
             try refuseStrangers(path)
@@ -85,7 +86,7 @@ struct DataDirectory: ~Copyable {
             if mkdir(directory, 0o700) == 0 {
                 made.append(directory)
             } else if errno != EEXIST {
-                throw unusable(path, "can't be made")
+                throw unusable(path, "could not create the directory")
             }
         }
         return made
@@ -95,10 +96,10 @@ struct DataDirectory: ~Copyable {
         let code = errno
         let remedy =
             switch code {
-            case EACCES, EPERM: "run as the user who owns it, or choose another with --data-dir"
-            case ENOSPC, EDQUOT: "make room, or choose a directory on another disk"
-            case EROFS: "its file system can't be changed; choose another with --data-dir"
-            default: "choose another with --data-dir"
+            case EACCES, EPERM: "run as its owner, or choose another directory with --data-dir"
+            case ENOSPC, EDQUOT: "free up space, or choose a directory on another disk"
+            case EROFS: "the file system is read-only; choose another directory with --data-dir"
+            default: "choose another directory with --data-dir"
             }
         return StartFailure("--data-dir \(path): \(what) (\(cause(code))); \(remedy)")
     }
@@ -109,8 +110,8 @@ struct DataDirectory: ~Copyable {
         guard !names.contains("state.sqlite"), let stranger = names.filter({ !isOurs($0) }).min()
         else { return }
         throw StartFailure(
-            "--data-dir \(path): holds files that are not a node's (such as \(stranger)); a new "
-                + "node wants an empty directory of its own")
+            "--data-dir \(path): contains unrelated files (such as \(stranger)); a new node "
+                + "needs an empty directory")
     }
 
     static func isOurs(_ name: String) -> Bool {
@@ -130,8 +131,8 @@ struct DataDirectory: ~Copyable {
         guard let left = DiskRoom(of: path)?.sizeBytes else { return }
         guard left >= DiskRoom.sizeBytesMin else {
             throw StartFailure(
-                "--data-dir \(path): its disk is full (\(left >> 20) MiB left, a node needs "
-                    + "\(DiskRoom.sizeBytesMin >> 20) MiB at least); make room, or choose a "
+                "--data-dir \(path): the disk is full (\(left >> 20) MiB free, a node needs at "
+                    + "least \(DiskRoom.sizeBytesMin >> 20) MiB); free up space, or choose a "
                     + "directory on another disk")
         }
     }
@@ -194,8 +195,8 @@ struct DataDirectory: ~Copyable {
     private static func unreadable(_ file: String, _ remedy: String) -> StartFailure {
         let code = errno
         let isForeign = code == EACCES || code == EPERM
-        let help = isForeign ? "give it to the user who runs the daemon (chown)" : remedy
-        return StartFailure("\(file): can't be read (\(cause(code))); \(help)")
+        let help = isForeign ? "make the daemon's user its owner (chown)" : remedy
+        return StartFailure("\(file): could not read the file (\(cause(code))); \(help)")
     }
 
     /// Writes a small file, for its owner's eyes alone, so that after a crash it is there whole or not
@@ -209,14 +210,16 @@ struct DataDirectory: ~Copyable {
         let folder = URL(fileURLWithPath: file).deletingLastPathComponent().path
         let temporary = file + ".new"
         let descriptor = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw DataDirectory.unusable(file, "can't be written") }
+        guard descriptor >= 0 else {
+            throw DataDirectory.unusable(file, "could not write the file")
+        }
         let isWritten = Glibc.write(descriptor, bytes, bytes.count) == bytes.count
         let isDone = isWritten && fsync(descriptor) == 0
         let failure = errno
         close(descriptor)
         errno = failure
         guard isDone, rename(temporary, file) == 0, DurableStore.isSynced(folder)
-        else { throw DataDirectory.unusable(file, "can't be written") }
+        else { throw DataDirectory.unusable(file, "could not write the file") }
     }
 
     private static func cause(_ code: Int32) -> String { String(cString: strerror(code)) }

@@ -40,17 +40,17 @@ struct KeyFiles: Sendable {
     func keep(_ key: PublicKey) throws {
         guard try nextKey()?.publicKey == key else { return }
         guard rename(nextFile, file) == 0 else {
-            throw DataDirectory.unusable(file, "can't be written")
+            throw DataDirectory.unusable(file, "could not write the file")
         }
     }
 
     private func read(_ file: String) throws -> [UInt8]? {
         let remedy =
-            "restore it from a backup, or move the data directory away and join anew: the other "
-            + "nodes hold its tasks"
+            "restore it from a backup, or move the data directory away and join again; the other "
+            + "nodes have copies of this node's tasks"
         guard let data = try DataDirectory.read(file, remedy: remedy) else { return nil }
         guard data.count == NodeKey.seedSizeBytes else {
-            throw StartFailure("\(file): damaged; \(remedy)")
+            throw StartFailure("\(file): the file is corrupt; \(remedy)")
         }
         return Array(data)
     }
