@@ -9,6 +9,7 @@ import Logging
 import Model
 import NIOCore
 import Runner
+import ServiceLifecycle
 
 /// The HTTP API of one node, on the local socket and, when asked for, over TCP.
 struct APIServer: Sendable {
@@ -33,8 +34,12 @@ struct APIServer: Sendable {
     static let backlogMax = 256
     /// A connection on which nobody asks for anything is closed after this.
     static let idleMax: TimeAmount = .seconds(90)
+    /// How long requests in progress may continue at shutdown before they are canceled.
+    private static let drainMax: Duration = .milliseconds(500)
 
-    /// Serves until the task is canceled; `ready` gets the TCP port, if any, once the socket listens.
+    /// Serves until the task is canceled, then shuts down gracefully.
+    ///
+    /// `ready` gets the TCP port, if any, once the socket listens.
     ///
     /// - Throws: The error that kept the socket from opening, or that stopped the server.
     func run(
@@ -47,7 +52,17 @@ struct APIServer: Sendable {
                 address: address, backlog: APIServer.backlogMax,
                 availableConnectionsDelegate: .maximum(APIServer.connectionsMax, logger: logger)),
             onServerRunning: { ready($0.localAddress?.port) }, logger: logger)
-        try await application.run()
+        var configuration = ServiceGroupConfiguration(services: [application], logger: logger)
+        configuration.maximumGracefulShutdownDuration = APIServer.drainMax
+        let services = ServiceGroup(configuration: configuration)
+        // Cancellation must not reach the server directly: it would drop connections that are accepted
+        // but not yet handled, and NIO traps on those (apple/swift-nio#3481).
+        let serving = Task { try await services.run() }
+        try await withTaskCancellationHandler {
+            try await serving.value
+        } onCancel: {
+            Task { await services.triggerGracefulShutdown() }
+        }
     }
 
     /// All routes; a request is authorized once its route is known, and before it is answered.
