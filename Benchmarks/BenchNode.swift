@@ -53,12 +53,8 @@ struct BenchNode: Sendable {
         throw BenchFailure("node \(name) does not start: is the port free, and are you root?")
     }
 
-    /// How much memory the daemon has, in MiB.
-    var residentSizeMiB: Double {
-        let pages = (try? String(contentsOfFile: "/proc/\(process)/statm", encoding: .utf8))?
-            .split(separator: " ").dropFirst().first.flatMap { Double($0) }
-        return tenth((pages ?? 0) * Double(sysconf(Int32(_SC_PAGESIZE))) / Double(1 << 20))
-    }
+    /// The daemon's memory at this moment.
+    var memory: ProcessMemory { ProcessMemory(of: process) }
 
     /// An address of the node's API, over its local socket.
     func url(_ path: String) -> String { BenchNode.url(path, of: directory) }

@@ -60,10 +60,10 @@ struct ClusterBenchmark: AsyncParsableCommand {
         // What is left when no task runs: starting the client, one answer.
         let idle = try await time { try await node.client(["list", "-o", "name"]) }
         let (completed, tasksPerSecond) = try await runTasks(on: node)
-        let before = nodes.map(\.residentSizeMiB)
+        let before = nodes.map(\.memory)
         let submissionsPerSecond = try await submit(
             to: node, count: submissions, constraints: ["nowhere=1"])
-        let after = nodes.map(\.residentSizeMiB)
+        let after = nodes.map(\.memory)
         return [
             "run_true_ms_p50": tenth(sample.quantile(0.5)),
             "run_true_ms_p90": tenth(sample.quantile(0.9)),
@@ -71,7 +71,10 @@ struct ClusterBenchmark: AsyncParsableCommand {
             "list_ms_p50": tenth(idle.quantile(0.5)), "phases": await phases.report(),
             "tasks_per_second": tenth(tasksPerSecond),
             "submissions_per_second": tenth(submissionsPerSecond),
-            "daemons_mib_before_submissions": before, "daemons_mib_after_submissions": after,
+            "daemons_mib_before_submissions": before.map { tenth($0.residentMiB) },
+            "daemons_mib_after_submissions": after.map { tenth($0.residentMiB) },
+            "daemons_anon_mib_before_submissions": before.map { tenth($0.anonymousMiB) },
+            "daemons_anon_mib_after_submissions": after.map { tenth($0.anonymousMiB) },
         ]
     }
 

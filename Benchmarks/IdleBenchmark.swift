@@ -11,8 +11,9 @@ struct IdleBenchmark: AsyncParsableCommand {
         commandName: "idle",
         abstract: "A real daemon with many sleeping tasks: memory of the daemon and of each task.",
         discussion: """
-            Sizes are proportional set sizes: pages that processes share count once. A task's own \
-            program is not counted, its monitor and its process 1 are.
+            The daemon's sizes are its resident memory and, as '_anon_', its anonymous memory \
+            (RssAnon). Task sizes are proportional set sizes: shared pages count once. A task's own \
+            program is not counted; its monitor and its process 1 are.
             """)
 
     @Option(help: "How many tasks sleep.") var tasks = 500
@@ -32,7 +33,7 @@ struct IdleBenchmark: AsyncParsableCommand {
     }
 
     private func measure(_ node: BenchNode) async throws -> [String: Any] {
-        let before = node.residentSizeMiB
+        let before = node.memory
         let monitorsBefore = sizes().values.reduce(0, +)
         let clock = ContinuousClock()
         let begin = clock.now
@@ -46,9 +47,12 @@ struct IdleBenchmark: AsyncParsableCommand {
         let started = (clock.now - begin) / .seconds(1)
         let sizes = sizes()
         let total = sizes.values.reduce(0, +) - monitorsBefore
+        let after = node.memory
         return [
             "tasks": tasks, "seconds_until_all_run": tenth(started),
-            "daemon_mib_before": before, "daemon_mib": node.residentSizeMiB,
+            "daemon_mib_before": tenth(before.residentMiB), "daemon_mib": tenth(after.residentMiB),
+            "daemon_anon_mib_before": tenth(before.anonymousMiB),
+            "daemon_anon_mib": tenth(after.anonymousMiB),
             "task_kib": tenth(total / Double(tasks)),
             "task_kib_by_program": sizes.mapValues { tenth($0 / Double(tasks)) },
         ]

@@ -12,8 +12,9 @@ struct MembershipBenchmark: AsyncParsableCommand {
             benchmark. Times are those at which a member's line about another one was read. Joins and \
             restarts include the start of the programs. Counts named '_false' are of members shown as \
             failed that were not; one that was seen failed by two others counts twice. Programs take \
-            turns, a cluster each; times are judged by their median, counts by the worst trial. Needs \
-            root, iproute2, and iptables for faults of the network.
+            turns, a cluster each; times are judged by their median, counts by the worst trial. Memory \
+            is per member: '_rss_' is all resident memory, '_anon_' is anonymous memory (RssAnon). \
+            Needs root, iproute2, and iptables for faults of the network.
             """)
 
     @Option(help: "How many members a cluster has.") var nodes = 20

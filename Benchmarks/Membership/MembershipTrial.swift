@@ -93,7 +93,8 @@ struct MembershipTrial {
         figures["idle_datagrams_per_s"] = rate(\.datagrams)
         figures["idle_bytes_per_s"] = rate(\.bytes)
         figures["idle_cpu_percent"] = rate(\.processorSeconds) * 100
-        figures["idle_rss_mib"] = after.map(\.residentSizeMiB).reduce(0, +) / perNode
+        figures["idle_rss_mib"] = after.map(\.memory.residentMiB).reduce(0, +) / perNode
+        figures["idle_anon_mib"] = after.map(\.memory.anonymousMiB).reduce(0, +) / perNode
         count("idle_false", since: begin)
     }
 
@@ -225,7 +226,8 @@ struct MembershipTrial {
         figures["flood_cpu_percent"] =
             (after.processorSeconds - before.processorSeconds) / seconds * 100
         figures["flood_overflows"] = after.overflows - before.overflows
-        figures["flood_rss_mib"] = after.residentSizeMiB
+        figures["flood_rss_mib"] = after.memory.residentMiB
+        figures["flood_anon_mib"] = after.memory.anonymousMiB
         try await Task.sleep(for: .seconds(10))
         count("flood_false", since: begin)
     }

@@ -84,9 +84,7 @@ struct WatchedProcess: Sendable {
         let stat = text("stat").split(separator: ")").last?.split(separator: " ") ?? []
         let ticks = stat.dropFirst(11).prefix(2).compactMap { Double($0) }.reduce(0, +)
         usage.processorSeconds = ticks / Double(sysconf(Int32(_SC_CLK_TCK)))
-        let pages = text("statm").split(separator: " ").dropFirst().first.flatMap { Double($0) }
-        usage.residentSizeMiB =
-            (pages ?? 0) * Double(sysconf(Int32(_SC_PAGESIZE))) / Double(1 << 20)
+        usage.memory = ProcessMemory(of: id)
         usage.packets = counter("net/snmp", "Ip:", "OutRequests")
         usage.datagrams = counter("net/snmp", "Udp:", "OutDatagrams")
         usage.overflows = counter("net/snmp", "Udp:", "RcvbufErrors")
@@ -96,7 +94,7 @@ struct WatchedProcess: Sendable {
 
     struct Usage {
         var processorSeconds = 0.0
-        var residentSizeMiB = 0.0
+        var memory = ProcessMemory()
         var packets = 0.0
         var datagrams = 0.0
         var bytes = 0.0

@@ -1,0 +1,22 @@
+import Foundation
+
+/// The memory of a running process, as the kernel reports it in `/proc/PID/status`.
+struct ProcessMemory {
+    /// All resident pages (`VmRSS`), including program text that processes share in the page cache.
+    var residentMiB = 0.0
+    /// Heap, stacks and written data (`RssAnon`): the part that each additional process costs.
+    var anonymousMiB = 0.0
+}
+
+extension ProcessMemory {
+    /// Reads the sizes of a process; they are zero if it has exited.
+    init(of process: some BinaryInteger) {
+        let status = (try? String(contentsOfFile: "/proc/\(process)/status", encoding: .utf8)) ?? ""
+        let lines = status.split(separator: "\n").map { $0.split(whereSeparator: \.isWhitespace) }
+        func mebibytes(_ key: Substring) -> Double {
+            let kibibytes = lines.first { $0.first == key }?.dropFirst().first
+            return (kibibytes.flatMap { Double($0) } ?? 0) / 1_024
+        }
+        self.init(residentMiB: mebibytes("VmRSS:"), anonymousMiB: mebibytes("RssAnon:"))
+    }
+}
