@@ -106,7 +106,7 @@ import Testing
         let readers: [(String, () throws -> Void)] = [
             ("node.key", { _ = try keys.seed() }),
             ("node.key.next", { _ = try keys.drawNextKey() }),
-            (DataDirectory.apiTokensName, { _ = try APITokenDesk(dataDirectory: path) }),
+            (DataDirectory.apiTokensName, { _ = try APITokenService(dataDirectory: path) }),
             (
                 DataDirectory.apiCertificateName,
                 { _ = try APICertificate.own(in: path, name: "alone", at: address) }
@@ -117,7 +117,7 @@ import Testing
             let file = "\(path)/\(name)"
             try FileManager.default.createSymbolicLink(atPath: file, withDestinationPath: name)
             let failure = #expect(throws: StartFailure.self, "\(name)") { try read() }
-            #expect(failure?.message.hasPrefix("\(file): can't be read (") == true)
+            #expect(failure?.message.hasPrefix("\(file): could not read the file (") == true)
             #expect(try FileManager.default.destinationOfSymbolicLink(atPath: file) == name)
         }
     }
@@ -159,7 +159,7 @@ extension DataDirectoryTests {
         #expect(FileManager.default.createFile(atPath: "\(folder)/notes.txt", contents: nil))
         #expect(message(folder).contains("notes.txt"), "it belongs to somebody else")
         #expect(!FileManager.default.fileExists(atPath: "\(folder)/lock"), "it stays as it was")
-        #expect(message("\(folder)/notes.txt").contains("is no directory"))
+        #expect(message("\(folder)/notes.txt").contains("not a directory"))
         #expect(message("\(folder)/notes.txt/x").contains("Not a directory"))
         let long = "\(folder)/" + String(repeating: "x", count: 108 - folder.utf8.count)
         #expect(message(long).contains("too long"))
@@ -225,7 +225,7 @@ extension DataDirectoryTests {
             "api": ["127.0.0.1:8080"], "no-tasks": ["true"],
             "image-max": ["64M"],
         ])
-        #expect(settings.imageSizeBytesMax == ImageUpkeep.limitBytesMin)
+        #expect(settings.imageSizeBytesMax == ImagePruner.limitBytesMin)
         #expect(settings.capacity == Resources(cpuMillis: 1_500, memoryBytes: 1 << 30))
         #expect(settings.labels == ["a=2", "z=1"])
         #expect(settings.api == PeerAddress("127.0.0.1:8080"))

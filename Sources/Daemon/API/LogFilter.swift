@@ -1,0 +1,82 @@
+import Cluster
+import ControlAPI
+import Hummingbird
+import Model
+
+/// Which part of a log a request wants.
+struct LogFilter: Equatable {
+    /// One stream alone; `nil` for both.
+    var stream: LogStream?
+    /// Nothing older.
+    var since: WallTime?
+    /// Nothing newer.
+    var until: WallTime?
+
+    /// The entries that are wanted, and whether a newer one than wanted was among them.
+    func apply(to entries: [LogEntry]) -> (kept: [LogEntry], isPast: Bool) {
+        let kept = entries.filter { entry in
+            (stream == nil || entry.stream == stream) && since.map { entry.time >= $0 } ?? true
+                && until.map { entry.time <= $0 } ?? true
+        }
+        let isPast = until.map { until in entries.contains { $0.time > until } } ?? false
+        return (kept, isPast)
+    }
+}
+
+/// What a request for a log asks for.
+struct LogQuery {
+    var follows = false
+    var hasTimes = false
+    var filter = LogFilter()
+    var start = LogStart.at(.beginning)
+    var attempt: FencingToken?
+    /// The attempt whose output alone is wanted, as people count them; `nil` for the newest one, and
+    /// those that follow it.
+    var number: Int?
+
+    /// Reads the parameters of a request.
+    init(_ parameters: Parameters) throws {
+        follows = try LogQuery.flag("follow", parameters)
+        hasTimes = try LogQuery.flag("timestamps", parameters)
+        switch parameters.get("stream") {
+        case nil: break
+        case "stdout": filter.stream = .stdout
+        case "stderr": filter.stream = .stderr
+        case .some(let text): throw InvalidInput("stream: expected stdout or stderr, got \(text)")
+        }
+        if let text = parameters.get("attempt") {
+            guard let count = UInt32(text) else {
+                throw InvalidInput("attempt: expected a number, got \(text)")
+            }
+            number = Int(count)
+        }
+        filter.since = try parameters.get("since").map { try LogQuery.time($0) }
+        filter.until = try parameters.get("until").map { try LogQuery.time($0) }
+        if let text = parameters.get("from") {
+            guard let from = AttemptCursor(text) else {
+                throw InvalidInput("from: expected the cursor of a log frame, got \(text)")
+            }
+            attempt = from.attempt
+            start = .at(from.place)
+        } else if let text = parameters.get("tail"), text != "all" {
+            guard let count = UInt32(text), count <= LogStart.linesMax else {
+                throw InvalidInput(
+                    "tail: expected 'all' or a number of lines up to \(LogStart.linesMax), got "
+                        + "\(text)")
+            }
+            start = .lastLines(count, of: filter.stream)
+        }
+    }
+
+    private static func flag(_ name: String, _ parameters: Parameters) throws -> Bool {
+        switch parameters.get(name) {
+        case nil, "false": return false
+        case "true": return true
+        case .some(let text): throw InvalidInput("\(name): expected true or false, got \(text)")
+        }
+    }
+
+    private static func time(_ text: some StringProtocol) throws -> WallTime {
+        try Quantities.time(String(text), now: NodeDriver.wallTime)
+    }
+}

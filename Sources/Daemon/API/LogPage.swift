@@ -1,0 +1,139 @@
+import Cluster
+import ControlAPI
+import Foundation
+import Model
+import NIOCore
+
+/// Writes looks at a log as frames or plain bytes, and knows when a request has had its fill.
+struct LogPage {
+    let query: LogQuery
+    let isFramed: Bool
+    /// Whether all that is wanted was seen.
+    private(set) var isPast = false
+    private var isCopyTold = false
+    /// How many lines are left of the last ones, when no more than those are wanted.
+    private var linesLeft: Int?
+    /// Whose output is read, as far as it was said.
+    private var attempt: FencingToken?
+
+    static let gapNotice =
+        "some output is missing here: it was rotated out before it was read, or never copied"
+    static let doubtNotice =
+        "a node was lost here; any later output that the task wrote on it is missing"
+    static let copyNotice =
+        "the node that has the output is not responding; showing the end of the log from copies "
+        + "on other nodes"
+
+    init(query: LogQuery, isFramed: Bool) {
+        self.query = query
+        self.isFramed = isFramed
+        attempt = query.attempt
+        if !query.follows, case .lastLines(let count, _) = query.start { linesLeft = Int(count) }
+    }
+
+    /// How long the next look may wait for output.
+    mutating func wait(atMost limit: Duration) -> Duration {
+        guard query.follows else { return .zero }
+        guard let until = query.filter.until else { return limit }
+        let left = until.milliseconds - NodeDriver.wallTime.milliseconds
+        return max(.zero, min(limit, .milliseconds(left)))
+    }
+
+    /// What is sent of one look.
+    mutating func buffer(of look: APIServer.Look) throws -> ByteBuffer {
+        let (look, wasCut) = withoutLaterLines(look)
+        let (entries, isNewer) = query.filter.apply(to: look.chunk.entries)
+        let isOver = query.filter.until.map { $0 < NodeDriver.wallTime } ?? false
+        isPast =
+            isNewer || wasCut || isOver && look.chunk.entries.isEmpty
+            || query.number != nil && look.chunk.isEnd
+        var buffer = ByteBuffer()
+        guard isFramed else {
+            for entry in entries { buffer.writeBytes(entry.bytes) }
+            return buffer
+        }
+        for notice in notices(of: look) { try write(notice, to: &buffer) }
+        let runs = LogPage.runs(of: entries, areTimed: query.hasTimes)
+        let isNewAttempt = goesOn(to: look.cursor.attempt)
+        for (index, run) in runs.enumerated() {
+            let isLast = index == runs.count - 1
+            try write(
+                LogFrame(
+                    stream: run.stream == .stderr ? "stderr" : "stdout",
+                    time: Quantities.text(run.time), data: Data(run.bytes),
+                    cursor: isLast && !isNewAttempt ? look.cursor.text : nil), to: &buffer)
+        }
+        if isNewAttempt {
+            // Told even without output: the earlier one's may be gone when the reader comes again.
+            try write(LogFrame(cursor: look.cursor.text, isNewAttempt: true), to: &buffer)
+        }
+        if let end = look.end {
+            try write(LogFrame(end: TaskView(end)), to: &buffer)
+        } else if isPast {
+            try write(LogFrame(isPast: true), to: &buffer)
+        }
+        // An empty line now and then shows whether anybody still listens.
+        if buffer.readableBytes == 0 { buffer.writeString("\n") }
+        return buffer
+    }
+
+    /// Leaves out lines that were written since the last ones were counted.
+    private mutating func withoutLaterLines(
+        _ look: APIServer.Look
+    ) -> (APIServer.Look, wasCut: Bool) {
+        guard var left = linesLeft else { return (look, false) }
+        var look = look
+        var place = look.chunk.begin
+        let kept = look.chunk.entries.prefix { entry in
+            let isCounted = query.filter.stream == nil || entry.stream == query.filter.stream
+            guard left > 0 || !isCounted else { return false }
+            place = LogCursor(segment: look.chunk.next.segment, offset: entry.endOffset)
+            if isCounted, entry.bytes.last == UInt8(ascii: "\n") { left -= 1 }
+            return true
+        }
+        linesLeft = left
+        guard kept.count < look.chunk.entries.count else { return (look, false) }
+        look.chunk.entries = Array(kept)
+        look.cursor.place = place
+        return (look, true)
+    }
+
+    private mutating func goesOn(to next: FencingToken?) -> Bool {
+        guard let next, next != attempt else { return false }
+        defer { attempt = next }
+        return attempt != nil
+    }
+
+    private mutating func notices(of look: APIServer.Look) -> [LogFrame] {
+        var notices: [LogFrame] = []
+        if look.chunk.isCopy, !isCopyTold { notices.append(LogFrame(notice: LogPage.copyNotice)) }
+        isCopyTold = look.chunk.isCopy
+        if look.hasGap {
+            let notice = look.isGapCertain ? LogPage.gapNotice : LogPage.doubtNotice
+            notices.append(LogFrame(notice: notice, hasGap: true))
+        }
+        return notices
+    }
+
+    private func write(_ frame: LogFrame, to buffer: inout ByteBuffer) throws {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        buffer.writeBytes(try encoder.encode(frame))
+        buffer.writeString("\n")
+    }
+
+    /// Joins neighbours of one stream: a frame for each line would cost more than the line.
+    static func runs(of entries: [LogEntry], areTimed: Bool) -> [LogEntry] {
+        var runs: [LogEntry] = []
+        for entry in entries {
+            if let last = runs.last, last.stream == entry.stream,
+                !areTimed || last.time == entry.time
+            {
+                runs[runs.count - 1].bytes += entry.bytes
+            } else {
+                runs.append(entry)
+            }
+        }
+        return runs
+    }
+}

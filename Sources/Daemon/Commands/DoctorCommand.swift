@@ -1,0 +1,84 @@
+import ArgumentParser
+import Foundation
+import Runner
+
+/// `daemon doctor`: whether this machine can run tasks, and what it will not enforce.
+struct DoctorCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "doctor",
+        abstract: "Check whether this machine can run tasks.",
+        discussion: """
+            Reports missing prerequisites and any limits that this machine cannot enforce. It also \
+            starts a real container and verifies that its read-only mounts are read-only.
+
+            Exits with 0 if tasks can run here, and with 1 otherwise.
+
+            Example:
+              daemon doctor --data-dir /srv/magpie -o json
+            """)
+
+    /// The forms of the report.
+    enum Form: String, ExpressibleByArgument, CaseIterable {
+        case text, json
+    }
+
+    @Option(
+        name: [.customShort("o"), .long], help: ArgumentHelp("Output format.", valueName: "format"))
+    var output = Form.text
+
+    @OptionGroup var dataDirectory: DataDirectoryOption
+
+    @Option(
+        help: ArgumentHelp(
+            "OCI runtime to test (default: $MAGPIE_RUNTIME, else crun, else runc).",
+            valueName: "program"))
+    var runtime: String?
+
+    /// Set in the child process that runs the container.
+    @Option(help: .private) var trialFolder: String?
+
+    func run() async throws {
+        if let trialFolder { return try await runContainer(in: trialFolder) }
+        let variables = DaemonSettings.environment(ProcessInfo.processInfo.environment)
+        let directory = dataDirectory.path
+        var findings = Doctor.examine(Doctor.machine(for: directory))
+        if !findings.contains(where: { $0.level == .error }) {
+            findings.append(
+                Doctor.tryContainer(for: directory, runtime: runtime ?? variables["runtime"]?.last)
+                {
+                    ["doctor", "--trial-folder", $0]
+                })
+        }
+        print(try DoctorCommand.report(findings, as: output))
+        if findings.contains(where: { $0.level == .error }) { throw ExitCode(1) }
+    }
+
+    private func runContainer(in folder: String) async throws {
+        do {
+            umask(0o022)
+            try OrdinaryUser.enter(for: folder, arguments: Array(CommandLine.arguments.dropFirst()))
+            print(try await Doctor.runContainer(in: folder, runtime: runtime))
+        } catch {
+            print(error)
+            throw ExitCode(1)
+        }
+    }
+
+    static func report(_ findings: [Doctor.Finding], as form: Form) throws -> String {
+        switch form {
+        case .json:
+            let encoder = JSONEncoder()
+            encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
+            return String(decoding: try encoder.encode(findings), as: UTF8.self)
+        case .text:
+            let width = findings.map(\.subject.count).max() ?? 0
+            return findings.map { finding in
+                let level = finding.level.rawValue.padding(
+                    toLength: 8, withPad: " ", startingAt: 0)
+                let subject = finding.subject.padding(
+                    toLength: width + 2, withPad: " ", startingAt: 0)
+                return level + subject + finding.message
+            }.joined(separator: "\n")
+        }
+    }
+}

@@ -1,0 +1,60 @@
+import NodeIO
+
+/// What a daemon counts.
+enum Counter: Hashable, Sendable {
+    case datagramsSent
+    case framesSent
+    /// The reasons are the core's own fixed words.
+    case packetsDropped(reason: String)
+    case streamsRefused(StreamRefusal)
+    case claimsRequested
+    case claimsGranted
+    case claimsDenied
+    case leasesLapsed
+    case leasesExtended
+
+    /// The metric's name without prefix and unit.
+    var family: String {
+        switch self {
+        case .datagramsSent: "datagrams_sent"
+        case .framesSent: "frames_sent"
+        case .packetsDropped: "packets_dropped"
+        case .streamsRefused: "streams_refused"
+        case .claimsRequested: "claims_requested"
+        case .claimsGranted: "claims_granted"
+        case .claimsDenied: "claims_denied"
+        case .leasesLapsed: "leases_lapsed"
+        case .leasesExtended: "leases_extended"
+        }
+    }
+
+    /// What it counts, for people.
+    var help: String {
+        switch self {
+        case .datagramsSent: "Datagrams sent to other nodes."
+        case .framesSent: "Frames sent to other nodes over streams."
+        case .packetsDropped: "Incoming packets dropped, by reason."
+        case .streamsRefused: "Node-to-node streams and frames rejected, by reason."
+        case .claimsRequested: "Task claims requested from the lock."
+        case .claimsGranted: "Task claims granted by the lock."
+        case .claimsDenied: "Task claims denied by the lock."
+        case .leasesLapsed: "Leases that expired before they could be renewed."
+        case .leasesExtended: "Lease renewals."
+        }
+    }
+
+    /// The value of the label `reason`.
+    var reason: String? {
+        switch self {
+        case .packetsDropped(let reason): reason
+        case .streamsRefused(let refusal): refusal.rawValue
+        default: nil
+        }
+    }
+}
+
+extension Counter: Comparable {
+    static func < (left: Counter, right: Counter) -> Bool {
+        (left.family, left.reason ?? "") < (right.family, right.reason ?? "")
+    }
+}

@@ -1,0 +1,56 @@
+import Cluster
+import Model
+import Runner
+
+/// Keeps the image store within `--image-max` by removing images that the cluster does not need.
+struct ImagePruner: Sendable {
+    let service: ImageService
+    let driver: NodeDriver
+
+    /// How much the images of a node take on its disk unless the operator says otherwise, in bytes.
+    static let limitBytesUsual: UInt64 = 20 << 30
+    /// The least that an operator can allow, in bytes.
+    static let limitBytesMin: UInt64 = 64 << 20
+    /// How often the limit is looked after.
+    static let interval: Duration = .seconds(60)
+
+    /// Looks after the limit until it is canceled; tells what went wrong.
+    func run(limitBytes: UInt64, notice: @Sendable (String) -> Void) async {
+        while !Task.isCancelled {
+            do {
+                try await Task.sleep(for: ImagePruner.interval)
+                guard try await service.store.sizeBytes() > limitBytes else { continue }
+                let removal = try await prune(limitBytes: limitBytes)
+                if removal.sizeBytesAfter > limitBytes {
+                    notice(
+                        "images use \(removal.sizeBytesAfter >> 20) MiB, more than --image-max, "
+                            + "but all are in use or kept for the cluster; raise the limit, or "
+                            + "remove image names")
+                }
+            } catch is CancellationError {
+                return
+            } catch {
+                notice("could not remove unused images: \(error)")
+            }
+        }
+    }
+
+    /// Removes what nobody needs here until no more than `limitBytes` are left.
+    func prune(limitBytes: UInt64) async throws -> ImageStore.Removal {
+        let removal = try await service.store.prune(
+            keeping: try await needed(), limitBytes: limitBytes)
+        driver.dropped(removal.images)
+        return removal
+    }
+
+    /// Takes this node's own note of a name away; the image goes by and by, when nobody needs it.
+    func forget(_ name: ImageName) async throws {
+        let removal = try await service.store.remove(name, keeping: try await needed())
+        driver.dropped(removal?.images ?? [])
+    }
+
+    private func needed() async throws -> Set<ImageDigest> {
+        let images = try await service.store.list().map(\.digest)
+        return try await driver.read { node in node.needed(of: images) }
+    }
+}

@@ -1,0 +1,143 @@
+import Cluster
+import Model
+import Runner
+
+/// Performs the core's commands on this node's image store, one blob of an image at a time.
+///
+/// The core waits for each answer before it asks for more of the same image, so the chunks of one
+/// blob arrive in order. Several images may be transferred at once and share blobs. Writers of a shared
+/// blob take turns: a chunk at the right offset is appended, and the other writers are told the offset.
+actor ImageService {
+    nonisolated let store: ImageStore
+    /// Parts that are coming in, the longest unused one first.
+    private var writers: [(part: ImageDigest, writer: BlobWriter)] = []
+    /// Manifests that are coming in, the longest unused one first.
+    private var manifests: [(image: ImageDigest, bytes: [UInt8])] = []
+    /// Parts that are being written at this moment, with those who wait for their turn.
+    private var turns: [ImageDigest: [CheckedContinuation<Void, Never>]] = [:]
+
+    /// How many parts, and how many manifests, are taken in at a time; the longest unused one of more
+    /// begins anew later.
+    static let incomingMax = 8
+
+    init(store: ImageStore) {
+        self.store = store
+    }
+
+    /// Answers one command of the core.
+    func perform(_ command: ImageStoreCommand) async -> ImageStoreEvent {
+        switch command {
+        case .check(let image):
+            return .stock(image, await stock(of: image))
+        case .read(let read, let part, let offset):
+            return .read(read, try? await store.chunk(of: part, from: offset))
+        case .write(let image, let part, let chunk):
+            let result =
+                part == image
+                ? await writeManifest(image, chunk) : await write(image, part, chunk)
+            return .written(image: image, part: part, result)
+        }
+    }
+
+    // MARK: What is here
+
+    private func stock(of image: ImageDigest) async -> ImageStock {
+        do {
+            let missing = try await store.missingBlobs(of: image)
+            guard !missing.isEmpty else { return .complete }
+            return .lacks(
+                missing.map { ImagePart(digest: $0.digest, sizeBytesMax: $0.sizeBytes) })
+        } catch {
+            // Unknown, or its manifest was damaged: that has to come first.
+            let manifest = ImagePart(
+                digest: image, sizeBytesMax: ImagePart.manifestSizeBytesMax)
+            return .lacks([manifest])
+        }
+    }
+
+    // MARK: What comes in
+
+    private func writeManifest(
+        _ image: ImageDigest, _ chunk: ImageChunk
+    ) async -> ImageWriteResult {
+        var bytes: [UInt8] = []
+        if let index = manifests.firstIndex(where: { $0.image == image }) {
+            bytes = manifests.remove(at: index).bytes
+        }
+        if chunk.offset == 0 { bytes = [] }
+        guard chunk.offset == UInt64(bytes.count) else { return .stored(next: 0) }
+        bytes += chunk.bytes
+        guard UInt64(bytes.count) <= ImagePart.manifestSizeBytesMax else { return .corrupt }
+        guard UInt64(bytes.count) == chunk.totalBytes else {
+            if manifests.count >= ImageService.incomingMax { manifests.removeFirst() }
+            manifests.append((image, bytes))
+            return .stored(next: UInt64(bytes.count))
+        }
+        do {
+            try await store.receive(manifest: bytes, of: image)
+            return .finished
+        } catch {
+            return ImageService.result(of: error)
+        }
+    }
+
+    private func write(
+        _ image: ImageDigest, _ part: ImageDigest, _ chunk: ImageChunk
+    ) async -> ImageWriteResult {
+        await takeTurn(at: part)
+        defer { endTurn(at: part) }
+        do {
+            let writer: BlobWriter
+            if let index = writers.firstIndex(where: { $0.part == part }) {
+                writer = writers.remove(at: index).writer
+            } else {
+                let missing = try await store.missingBlobs(of: image)
+                // It has come for another image meanwhile.
+                guard missing.contains(where: { $0.digest == part }) else { return .finished }
+                writer = try await store.writer(for: part, of: image)
+            }
+            // What an earlier source sent is still there: it goes on behind that.
+            guard writer.offset == chunk.offset else {
+                keep(writer, part)
+                return .stored(next: writer.offset)
+            }
+            try await writer.append(chunk.bytes)
+            guard writer.offset == chunk.totalBytes else {
+                keep(writer, part)
+                return .stored(next: writer.offset)
+            }
+            try await writer.finish()
+            return .finished
+        } catch {
+            return ImageService.result(of: error)
+        }
+    }
+
+    private func takeTurn(at part: ImageDigest) async {
+        guard turns[part] != nil else {
+            turns[part] = []
+            return
+        }
+        await withCheckedContinuation { turns[part]?.append($0) }
+    }
+
+    private func endTurn(at part: ImageDigest) {
+        guard turns[part]?.isEmpty == false else {
+            turns[part] = nil
+            return
+        }
+        turns[part]?.removeFirst().resume()
+    }
+
+    private func keep(_ writer: BlobWriter, _ part: ImageDigest) {
+        if writers.count >= ImageService.incomingMax { writers.removeFirst() }
+        writers.append((part, writer))
+    }
+
+    private static func result(of error: ImageError) -> ImageWriteResult {
+        switch error.code {
+        case .corrupt, .truncated, .tooLarge, .notAnImage: .corrupt
+        default: .failed(reason: error.description)
+        }
+    }
+}

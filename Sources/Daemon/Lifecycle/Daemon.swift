@@ -1,0 +1,321 @@
+import Cluster
+import Foundation
+import Glibc
+import Gossip
+import Logging
+import Model
+import NIOCore
+import NIOPosix
+import NodeIO
+import Runner
+
+/// One run of the daemon, from its settings to its end.
+enum Daemon {
+    /// What `join` adds to `start`.
+    struct Join: Sendable {
+        var seeds: [String]
+        /// A directory that belongs to the cluster already needs none.
+        var token: JoinTokenSource
+    }
+
+    /// A join that is to be asked for once the node lives.
+    private struct Entry: Sendable {
+        var seeds: [PeerAddress]
+        var token: String
+    }
+
+    static func run(_ settings: DaemonSettings, joining join: Join?) async throws {
+        OpenFiles.raise()
+        umask(0o022)
+        let directory = try DataDirectory(settings.dataDirectory)
+        do {
+            try await run(settings, join, directory)
+        } catch {
+            // A start that failed leaves nothing behind that it has made.
+            directory.fresh?.removeUnlessKept()
+            throw error
+        }
+        _ = consume directory
+    }
+
+    private static func run(
+        _ settings: DaemonSettings, _ join: Join?, _ directory: borrowing DataDirectory
+    ) async throws {
+        if settings.takesTasks { try becomeRoot(for: settings.dataDirectory) }
+        JoinTokenSource.hideArgument()
+        let path = "\(settings.dataDirectory)/state.sqlite"
+        if !FileManager.default.fileExists(atPath: path) { try directory.checkRoom() }
+        let logger = makeLogger(settings)
+        let images = try openImages(settings)
+        for notice in images.notices { logger.warning("\(notice)") }
+        let runner = try makeRunner(settings, images)
+        do {
+            try await run(settings, join, directory, runner, images, logger)
+        } catch {
+            runner?.removeIfUnused()
+            throw error
+        }
+    }
+
+    private static func run(
+        _ settings: DaemonSettings, _ join: Join?, _ directory: borrowing DataDirectory,
+        _ runner: ContainerRunner?, _ images: ImageStore, _ logger: Logger
+    ) async throws {
+        let path = "\(settings.dataDirectory)/state.sqlite"
+        let isKeyNew = directory.keys.areMissing
+        let loop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
+        let transport = Transport(
+            loop: loop, identity: try StreamIdentity(seed: try directory.keys.seed()))
+        let driver = NodeDriver(
+            loop: loop, transport: transport, runner: runner, images: images,
+            dataDirectory: settings.dataDirectory, logger: logger)
+        let (store, image, damage) = try DurableStore.recover(path: path) {
+            driver.persisted($0)
+        }
+        for sentence in damage.sentences { logger.error("\(sentence)") }
+        let origin = origin(image, join)
+        let entry = try entry(join, origin)
+        if origin != .resume { try directory.checkRoom() }
+        let seeds = entry?.seeds ?? seedsOfMember(join, logger)
+        let own = try await ownIP(settings, image, directory, seeds, logger)
+        try await transport.open(settings.bind, hooks: driver.hooks)
+        let configuration = configuration(settings, transport.address, own, runner)
+        var boot = try boot(image, directory, runner)
+        boot.hasLostLock = damage.concernsLock
+        boot.isKeyNew = isKeyNew
+        let node = try makeNode(boot, configuration, origin, seeds, settings)
+        try checkCluster(node, join)
+        let lifecycle = ServerLifecycle(
+            settings: settings, socket: directory.socket, driver: driver,
+            tokens: try APITokenService(dataDirectory: settings.dataDirectory),
+            advertise: configuration.advertise, certificate: try certificate(settings))
+        let pruner = ImagePruner(service: driver.images, driver: driver)
+        let imageTask = Task {
+            await pruner.run(limitBytes: settings.imageSizeBytesMax) { logger.warning("\($0)") }
+        }
+        defer { imageTask.cancel() }
+        let fresh = directory.fresh
+        try await lifecycle.run(logger: logger) {
+            fresh?.keep()
+            try await driver.start(node, store: store)
+            if let entry { try await enter(entry, driver) }
+        } announce: {
+            lifecycle.announce(node, configuration, $0)
+            if origin.isFounding { await lifecycle.printJoinLine() }
+        } end: {
+            await shutDown(driver, transport, store, runner)
+        }
+    }
+
+    static func purge(_ dataDirectory: String) throws {
+        guard FileManager.default.fileExists(atPath: dataDirectory) else {
+            throw StartFailure("--data-dir \(dataDirectory): no such directory")
+        }
+        let directory = try DataDirectory(dataDirectory)
+        try becomeRoot(for: dataDirectory)
+        let configuration: RunnerConfiguration
+        do {
+            configuration = try RunnerConfiguration(
+                dataDirectory: dataDirectory, nodeName: "purge")
+            let runner = try ContainerRunner(configuration: configuration)
+            runner.purge()
+            runner.shutdown()
+        } catch {
+            throw StartFailure(error.description)
+        }
+        _ = consume directory
+    }
+
+    // MARK: Start
+
+    /// Begins anew as root of a user namespace, if an ordinary user is to make containers.
+    private static func becomeRoot(for dataDirectory: String) throws {
+        do {
+            try OrdinaryUser.enter(
+                for: dataDirectory, arguments: Array(CommandLine.arguments.dropFirst()))
+        } catch {
+            throw StartFailure(error.description)
+        }
+    }
+
+    /// What the API shows over TCP; `nil` when it is not asked for, or without TLS.
+    private static func certificate(_ settings: DaemonSettings) throws -> APICertificate? {
+        guard let api = settings.api, !settings.isAPIOpen else { return nil }
+        if let files = settings.apiCertificate {
+            return try APICertificate.load(certificate: files.certificate, key: files.key)
+        }
+        return try APICertificate.own(
+            in: settings.dataDirectory, name: settings.name, at: api)
+    }
+
+    private static func makeLogger(_ settings: DaemonSettings) -> Logger {
+        var logger = Logger(label: "magpie") {
+            EscapingLogHandler(StreamLogHandler.standardError(label: $0))
+        }
+        logger.logLevel = settings.logLevel
+        return logger
+    }
+
+    private static func openImages(_ settings: DaemonSettings) throws -> ImageStore {
+        do {
+            return try ContainerRunner.openImages(in: settings.dataDirectory)
+        } catch {
+            throw StartFailure(error.description)
+        }
+    }
+
+    private static func makeRunner(
+        _ settings: DaemonSettings, _ images: ImageStore
+    ) throws -> ContainerRunner? {
+        guard settings.takesTasks else { return nil }
+        do {
+            var configuration = try RunnerConfiguration(
+                dataDirectory: settings.dataDirectory, nodeName: settings.name,
+                runtime: settings.runtime, rootfs: settings.rootfs,
+                volumesAllowed: settings.volumesAllowed)
+            configuration.capacity = settings.capacity
+            configuration.logSizeBytesMax = settings.logSizeBytesMax
+            configuration.capabilitiesAllowed = settings.capabilitiesAllowed
+            configuration.allowsHostNetwork = settings.allowsHostNetwork
+            return try ContainerRunner(configuration: configuration, images: images)
+        } catch {
+            throw StartFailure(error.description)
+        }
+    }
+
+    private static func origin(_ image: DurableImage, _ join: Join?) -> NodeOrigin {
+        guard image[.identity].isEmpty else { return .resume }
+        if join != nil { return .join }
+        var generator = SystemRandomNumberGenerator()
+        return .found(nonce: generator.next())
+    }
+
+    /// Whom to ask with which token; `nil` for a node that is a member already, or founds.
+    private static func entry(_ join: Join?, _ origin: NodeOrigin) throws -> Entry? {
+        guard let join, origin == .join else { return nil }
+        let token = try join.token.read()
+        let entry = Entry(seeds: try DaemonSettings.seeds(join.seeds), token: token)
+        _ = try joinToken(token)
+        return entry
+    }
+
+    /// The seeds of a node that is a member already; it starts without them if they are unusable.
+    private static func seedsOfMember(_ join: Join?, _ logger: Logger) -> [PeerAddress] {
+        guard let join else { return [] }
+        do {
+            return try DaemonSettings.seeds(join.seeds)
+        } catch {
+            let cause = (error as? StartFailure)?.message ?? "\(error)"
+            logger.warning("\(cause); contacting only the members' stored addresses")
+            return []
+        }
+    }
+
+    private static func joinToken(_ text: String) throws -> JoinToken {
+        guard let token = JoinToken(text) else {
+            throw StartFailure("join: the token is malformed; copy all of it, starting with mgp1-")
+        }
+        return token
+    }
+
+    private static func boot(
+        _ image: DurableImage, _ directory: borrowing DataDirectory, _ runner: ContainerRunner?
+    ) throws -> NodeBoot {
+        var generator = SystemRandomNumberGenerator()
+        var boot = NodeBoot(
+            image: image, key: NodeKey(seed: try directory.keys.seed()),
+            bootID: BootID(generator.next()), seed: generator.next(),
+            containers: runner?.recover() ?? [],
+            machine: directory.machineID, machineBoot: try DataDirectory.machineBoot(),
+            wallTime: NodeDriver.wallTime)
+        boot.nextKey = try directory.keys.nextKey()
+        return boot
+    }
+
+    /// Which of the machine's addresses others are to use; `nil` when the operator has named it.
+    private static func ownIP(
+        _ settings: DaemonSettings, _ image: DurableImage, _ directory: borrowing DataDirectory,
+        _ seeds: [PeerAddress], _ logger: Logger
+    ) async throws -> [UInt8]? {
+        guard (settings.advertise ?? settings.bind).isWildcard else { return nil }
+        let isIPv6 = settings.bind.ip.count == 16
+        // Of rows that can't be read the node itself will speak.
+        if let known = try? KnownAddresses(image, of: NodeKey(seed: try directory.keys.seed())),
+            known.own != nil || !known.others.isEmpty,
+            let again = try await RestartAddress.ip(
+                KnownAddresses(own: known.own, others: seeds + known.others), isIPv6: isIPv6,
+                logger: logger)
+        {
+            return again
+        }
+        return DaemonSettings.ownAddress(towards: seeds.first, isIPv6: isIPv6)
+    }
+
+    private static func configuration(
+        _ settings: DaemonSettings, _ bound: PeerAddress, _ own: [UInt8]?,
+        _ runner: ContainerRunner?
+    ) -> NodeConfiguration {
+        var advertise = settings.advertise ?? bound
+        if let own { advertise.ip = own }
+        if advertise.port == 0 { advertise.port = bound.port }
+        var configuration = NodeConfiguration(
+            name: settings.name, advertise: advertise, capacity: settings.capacity)
+        configuration.labels = settings.labels
+        configuration.profile = settings.profile
+        configuration.policy = settings.policy
+        configuration.retention = settings.retention
+        configuration.volumesAllowed = settings.volumesAllowed
+        configuration.capabilitiesAllowed = settings.capabilitiesAllowed
+        configuration.allowsHostNetwork = settings.allowsHostNetwork
+        configuration.limitsDisk = runner?.limitsDisk ?? false
+        configuration.limitsResources = runner?.limitsResources ?? true
+        configuration.hasOtherUsers = runner?.ordinaryUser?.hasOtherUsers ?? true
+        configuration.hasUsersToGive = runner?.ordinaryUser == nil
+        configuration.takesTasks = settings.takesTasks
+        return configuration
+    }
+
+    private static func makeNode(
+        _ boot: NodeBoot, _ configuration: NodeConfiguration, _ origin: NodeOrigin,
+        _ seeds: [PeerAddress], _ settings: DaemonSettings
+    ) throws -> Node {
+        do {
+            var node = try Node(
+                boot: boot, configuration: configuration, origin: origin, at: NodeDriver.now)
+            if origin == .resume { node.useSeeds(seeds) }
+            return node
+        } catch {
+            throw StartFailure("--data-dir \(settings.dataDirectory): \(error.message)")
+        }
+    }
+
+    /// A directory that belongs to one cluster does not join another.
+    private static func checkCluster(_ node: Node, _ join: Join?) throws {
+        guard let cluster = node.clusterID, let text = join?.token.readIfAtHand() else { return }
+        guard try joinToken(text).cluster == cluster else {
+            throw StartFailure(
+                "join: the data directory belongs to another cluster than the token; use an "
+                    + "empty directory with --data-dir")
+        }
+    }
+
+    private static func enter(_ entry: Entry, _ driver: NodeDriver) async throws {
+        let reply = try await driver.request(.join(seeds: entry.seeds, token: entry.token))
+        guard case .refused(let refusal) = reply else { return }
+        let asked = entry.seeds.map { "\($0)" }.joined(separator: " ")
+        throw StartFailure("join \(asked): \(refusal.message)")
+    }
+
+    // MARK: End
+
+    private static func shutDown(
+        _ driver: NodeDriver, _ transport: Transport, _ store: DurableStore,
+        _ runner: ContainerRunner?
+    ) async {
+        _ = try? await driver.request(.drain)
+        await driver.stop()
+        await transport.close()
+        store.flush()
+        runner?.shutdown()
+    }
+}

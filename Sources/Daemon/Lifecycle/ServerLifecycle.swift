@@ -1,0 +1,193 @@
+import Cluster
+import Dispatch
+import Foundation
+import Glibc
+import HummingbirdCore
+import Logging
+import Model
+import NIOCore
+import NIOPosix
+import NodeIO
+
+/// Opens the API's sockets, starts the node, serves until a signal arrives, and shuts both down.
+///
+/// The sockets are bound first, so that a port in use is reported before the node starts.
+struct ServerLifecycle: Sendable {
+    let settings: DaemonSettings
+    /// The path of the local socket.
+    let socket: String
+    let driver: NodeDriver
+    let tokens: APITokenService
+    /// The address at which other nodes reach this one.
+    let advertise: PeerAddress
+    /// The certificate for the TCP listener; `nil` without TLS.
+    let certificate: APICertificate?
+
+    /// How long client connections may take to close at shutdown, in seconds.
+    private static let lingerSeconds = 2.0
+
+    /// Serves until a signal arrives.
+    ///
+    /// `begin` starts the node. `announce` reports that it is ready, and gets the API's address. `end`
+    /// stops the node; it always runs, even if `begin` throws or a socket cannot be opened.
+    func run(
+        logger: Logger, begin: @escaping @Sendable () async throws -> Void,
+        announce: @escaping @Sendable (_ api: String) async -> Void, end: () async -> Void
+    ) async throws {
+        unlink(socket)
+        let listeners = ListenerBarrier(settings.api == nil ? 1 : 2)
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            open(listeners, logger, in: &group)
+            group.addTask {
+                guard let addresses = await listeners.allOpen() else { return }
+                try restrictSocket()
+                try await begin()
+                // Catch signals first: one may follow the ready line at once.
+                let signals = await Signals.caught([SIGTERM, SIGINT])
+                driver.onEnd(signals.end)
+                await announce(addresses.first.map { "\($0)" } ?? "unix:\(socket)")
+                await signals.wait()
+                if let failure = await driver.failure() { throw failure }
+            }
+            // The first task to finish, by a signal or by a failure, ends all others.
+            let first = await group.nextResult()
+            // Stop the node first: that ends the requests that wait for it, and their connections.
+            await end()
+            unlink(socket)
+            group.cancelAll()
+            ServerLifecycle.limitLinger(after: first)
+            while let result = await group.nextResult() { _ = result }
+            if case .failure(let error) = first { throw error }
+        }
+    }
+
+    /// Exits after a delay: all state is on disk, and an open connection must not hold the process.
+    private static func limitLinger(after first: Result<Void, any Error>?) {
+        var message: String?
+        if case .failure(let error) = first {
+            message = (error as? StartFailure)?.message ?? "\(error)"
+        }
+        let words = message
+        DispatchQueue.global().asyncAfter(deadline: .now() + lingerSeconds) {
+            if let words { StandardError.line("daemon: \(words)") }
+            exit(words == nil ? 0 : 1)
+        }
+    }
+
+    // MARK: Sockets
+
+    private func open(
+        _ listeners: ListenerBarrier, _ logger: Logger,
+        in group: inout ThrowingTaskGroup<Void, any Error>
+    ) {
+        var server = APIServer(
+            driver: driver, tokens: tokens, defaultRegistry: settings.defaultRegistry)
+        if let api = settings.api, let certificate {
+            let address = PeerAddress(
+                ip: api.isWildcard ? advertise.ip : api.ip, port: api.port)
+            server.tls = ("\(address)", "\(certificate.fingerprint)")
+        }
+        // Hummingbird logs every broken client connection, which is of no use to an operator.
+        var quiet = logger
+        quiet.logLevel = .critical
+        group.addTask { [server, quiet] in
+            try await ServerLifecycle.naming("socket \(socket)", remedy: "check its directory") {
+                try await server.run(on: .unixDomainSocket(path: socket), logger: quiet) { _ in
+                    listeners.opened(nil)
+                }
+            }
+        }
+        guard let api = settings.api else { return }
+        server.listener = certificate.map { .tls($0) } ?? .openLoopback
+        group.addTask { [server, quiet] in
+            try await ServerLifecycle.naming(
+                "--api \(api)", remedy: "stop the program that uses it, or choose another port"
+            ) {
+                try await server.run(
+                    on: .hostname(api.host, port: Int(api.port)), logger: quiet
+                ) { port in
+                    listeners.opened(PeerAddress(ip: api.ip, port: UInt16(port ?? Int(api.port))))
+                }
+            }
+        }
+    }
+
+    /// Gives the local socket mode 0600.
+    ///
+    /// No other user can connect before that either: connecting needs write permission, which the
+    /// daemon's umask of 022 withholds.
+    private func restrictSocket() throws {
+        guard chmod(socket, 0o600) != 0 else { return }
+        let cause = String(cString: strerror(errno))
+        throw StartFailure(
+            "socket \(socket): could not set its mode (\(cause)); check its directory")
+    }
+
+    /// Runs a server, and adds its address and a remedy to the error that ends it.
+    private static func naming(
+        _ subject: String, remedy: String, _ body: () async throws -> Void
+    ) async throws {
+        do {
+            try await body()
+        } catch let error as IOError {
+            let cause = String(cString: strerror(error.errnoCode))
+            throw StartFailure("\(subject): could not listen (\(cause)); \(remedy)")
+        } catch is UnixDomainSocketPathWrongType {
+            throw StartFailure("\(subject): could not listen (the path is in use); \(remedy)")
+        } catch {
+            throw StartFailure("\(subject): the API server stopped (\(error)); restart the daemon")
+        }
+    }
+
+    // MARK: Output
+
+    func announce(_ node: Node, _ configuration: NodeConfiguration, _ api: String) {
+        let fingerprint = certificate.map { " fingerprint=\($0.fingerprint)" } ?? ""
+        StandardOutput.line(
+            "ready name=\(configuration.name) id=\(node.id) gossip=\(configuration.advertise) "
+                + "api=\(api)\(fingerprint)")
+    }
+
+    /// Prints how to add machines: with a token at a terminal, and without one in a log.
+    func printJoinLine() async {
+        let command = "To add a machine, run there:\n    daemon join \(advertise)\n"
+        guard isatty(2) != 0,
+            case .token(let token, _)? = try? await driver.request(
+                .issueToken(lifetime: .seconds(3_600)))
+        else {
+            return StandardError.line(
+                command + "It needs a join token. To create one, run here:\n"
+                    + "    daemon token --data-dir \(settings.dataDirectory)")
+        }
+        StandardError.line(command + "and enter this token, valid for one hour:\n    \(token)")
+    }
+}
+
+/// Lets a task wait until a given number of sockets listen.
+private struct ListenerBarrier: Sendable {
+    private let count: Int
+    private let stream: AsyncStream<PeerAddress?>
+    private let continuation: AsyncStream<PeerAddress?>.Continuation
+
+    init(_ count: Int) {
+        self.count = count
+        (stream, continuation) = AsyncStream.makeStream()
+    }
+
+    /// Reports one socket: its TCP address, or `nil` for the local socket.
+    func opened(_ address: PeerAddress?) { continuation.yield(address) }
+
+    /// Waits until all sockets listen.
+    ///
+    /// - Returns: The TCP addresses; `nil` when the wait was canceled.
+    func allOpen() async -> [PeerAddress]? {
+        var left = count
+        var addresses: [PeerAddress] = []
+        for await address in stream {
+            if let address { addresses.append(address) }
+            left -= 1
+            if left == 0 { return addresses }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,226 @@
+import CShims
+import Foundation
+import Glibc
+import Model
+import NodeIO
+import Runner
+
+/// A node's data directory: made on demand, used by one daemon at a time.
+struct DataDirectory: ~Copyable {
+    let path: String
+    /// What the daemon makes of an empty directory; `nil` when it was none.
+    let fresh: FreshDirectory?
+    private let lock: Int32
+
+    /// Opens the directory and locks it against other daemons.
+    init(_ path: String) throws {
+        self.path = path
+        guard DataDirectory.socket(in: path).utf8.count < LocalAPI.socketPathSizeBytesMax else {
+            throw StartFailure(
+                "--data-dir \(path): the path is too long for the socket in it (a socket path "
+                    + "has at most \(LocalAPI.socketPathSizeBytesMax - 1) bytes); choose a "
+                    + "shorter one")
+        }
+        let made = try DataDirectory.make(path)
+        lock = try DataDirectory.lock(path)
+        ftruncate(lock, 0)
+        let id = Array("\(getpid())".utf8)
+        _ = pwrite(lock, id, id.count, 0)
+        fresh = FreshDirectory(path, made: made)
+    }
+
+    deinit { close(lock) }
+
+    /// How often the lock is tried, 20 ms apart.
+    private static let lockTriesMax = 25
+
+    /// A child of a daemon that was just killed holds its lock from its fork to its exec.
+    private static func lock(_ path: String) throws -> Int32 {
+        for attempt in 1...lockTriesMax {
+            let descriptor = open("\(path)/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
+            guard descriptor >= 0 else { throw unusable(path, "could not write to the directory") }
+            // A start that failed has perhaps removed the file meanwhile: then the lock is on nothing.
+            if flock(descriptor, LOCK_EX | LOCK_NB) == 0,
+                magpie_inode("\(path)/lock") == magpie_inode("/proc/self/fd/\(descriptor)")
+            {
+                return descriptor
+            }
+            close(descriptor)
+            if attempt < lockTriesMax { usleep(20_000) }
+        }
+        let holder = (try? String(contentsOfFile: "\(path)/lock", encoding: .utf8)) ?? ""
+        throw StartFailure(
+            "--data-dir \(path): in use by another daemon"
+                + (holder.isEmpty ? "" : " (process \(holder))")
+                + "; stop it first, or choose another directory")
+    }
+
+    /// The file that holds the certificate of the API, and its key.
+    static let apiCertificateName = "api-certificate.json"
+    /// The file that holds the hashes of the API's tokens.
+    static let apiTokensName = "api-tokens.json"
+
+    /// Where the local API listens.
+    var socket: String { DataDirectory.socket(in: path) }
+
+    /// Where the local API of a directory's daemon listens.
+    static func socket(in path: String) -> String { "\(path)/api.sock" }
+
+    /// - Returns: The directories that had to be made, outermost first.
+    private static func make(_ path: String) throws -> [String] {
+        var isDirectory = ObjCBool(false)
+        if FileManager.default.fileExists(atPath: path, isDirectory: &isDirectory) {
+            guard isDirectory.boolValue else {
+                throw StartFailure(
+                    "--data-dir \(path): not a directory; choose another path, or move the file "
+                        + "away"
+                )
+            }
+            try refuseStrangers(path)
+            return []
+        }
+        var made: [String] = []
+        var directory = path.hasPrefix("/") ? "" : "."
+        for part in path.split(separator: "/") {
+            directory += "/\(part)"
+            if mkdir(directory, 0o700) == 0 {
+                made.append(directory)
+            } else if errno != EEXIST {
+                throw unusable(path, "could not create the directory")
+            }
+        }
+        return made
+    }
+
+    static func unusable(_ path: String, _ what: String) -> StartFailure {
+        let code = errno
+        let remedy =
+            switch code {
+            case EACCES, EPERM: "run as its owner, or choose another directory with --data-dir"
+            case ENOSPC, EDQUOT: "free up space, or choose a directory on another disk"
+            case EROFS: "the file system is read-only; choose another directory with --data-dir"
+            default: "choose another directory with --data-dir"
+            }
+        return StartFailure("--data-dir \(path): \(what) (\(cause(code))); \(remedy)")
+    }
+
+    /// A directory that is no node's must stay as it is.
+    private static func refuseStrangers(_ path: String) throws {
+        let names = (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
+        guard !names.contains("state.sqlite"), let stranger = names.filter({ !isOurs($0) }).min()
+        else { return }
+        throw StartFailure(
+            "--data-dir \(path): contains unrelated files (such as \(stranger)); a new node "
+                + "needs an empty directory")
+    }
+
+    static func isOurs(_ name: String) -> Bool {
+        let own: Set<String> = [
+            "lock", "node.key", "node.key.new", "node.key.next", "node.key.next.new",
+            "api.sock", apiCertificateName, "\(apiCertificateName).new", apiTokensName,
+            "\(apiTokensName).new",
+            "host-rootfs", "images", "layers", "logs", "run", "log-copies", "lost+found",
+            // Of earlier builds.
+            "machine-boot", "machine-boot.new",
+        ]
+        return own.contains(name) || name.hasPrefix("state.sqlite")
+    }
+
+    /// Refuses a directory whose disk has too little room for a node to begin its life there.
+    func checkRoom() throws {
+        guard let left = DiskRoom(of: path)?.sizeBytes else { return }
+        guard left >= DiskRoom.sizeBytesMin else {
+            throw StartFailure(
+                "--data-dir \(path): the disk is full (\(left >> 20) MiB free, a node needs at "
+                    + "least \(DiskRoom.sizeBytesMin >> 20) MiB); free up space, or choose a "
+                    + "directory on another disk")
+        }
+    }
+
+    // MARK: Small files
+
+    /// The node's secret keys.
+    var keys: KeyFiles { KeyFiles(path: path) }
+
+    /// The machine's present start, by the kernel's name for it.
+    static func machineBoot() throws -> MachineBoot {
+        let kernel = "/proc/sys/kernel/random/boot_id"
+        return MachineBoot(mark(of: try String(contentsOfFile: kernel, encoding: .utf8)))
+    }
+
+    /// What a copy of this directory does not share: the machine, and the directory's own place
+    /// in its file system.
+    ///
+    /// A copy of a whole disk in another (virtual) machine differs by the hardware's identity.
+    var machineID: MachineID {
+        var text = "\(magpie_inode(path))"
+        for file in ["/etc/machine-id", "/sys/class/dmi/id/product_uuid"] {
+            text += "\n" + ((try? String(contentsOfFile: file, encoding: .utf8)) ?? "")
+        }
+        return MachineID(DataDirectory.mark(of: text))
+    }
+
+    /// FNV-1a, and never zero: nobody has an interest in equal marks but the operator's accidents.
+    private static func mark(of text: String) -> UInt64 {
+        let hash = text.utf8.reduce(0xcbf2_9ce4_8422_2325 as UInt64) { hash, byte in
+            (hash ^ UInt64(byte)) &* 0x100_0000_01b3
+        }
+        return max(hash, 1)
+    }
+
+    /// Reads a small file, if there is one.
+    ///
+    /// - Parameters:
+    ///   - file: Its path.
+    ///   - remedy: What helps when its content is lost.
+    /// - Returns: What it holds; `nil` when there is none, so that one may be made.
+    /// - Throws: `StartFailure` when it is there and can't be read: it must stay as it is.
+    static func read(_ file: String, remedy: String) throws -> Data? {
+        let descriptor = open(file, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else {
+            if errno == ENOENT { return nil }
+            throw unreadable(file, remedy)
+        }
+        defer { close(descriptor) }
+        var data = Data()
+        var part = [UInt8](repeating: 0, count: 16 << 10)
+        while true {
+            let count = Glibc.read(descriptor, &part, part.count)
+            guard count >= 0 else { throw unreadable(file, remedy) }
+            if count == 0 { return data }
+            data.append(contentsOf: part.prefix(count))
+        }
+    }
+
+    private static func unreadable(_ file: String, _ remedy: String) -> StartFailure {
+        let code = errno
+        let isForeign = code == EACCES || code == EPERM
+        let help = isForeign ? "make the daemon's user its owner (chown)" : remedy
+        return StartFailure("\(file): could not read the file (\(cause(code))); \(help)")
+    }
+
+    /// Writes a small file, for its owner's eyes alone, so that after a crash it is there whole or not
+    /// at all; it is there when this returns.
+    ///
+    /// - Parameters:
+    ///   - bytes: What it is to hold.
+    ///   - file: Its path.
+    /// - Throws: `StartFailure`; the file is as before, or already as it was to be.
+    static func write(_ bytes: [UInt8], to file: String) throws {
+        let folder = URL(fileURLWithPath: file).deletingLastPathComponent().path
+        let temporary = file + ".new"
+        let descriptor = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else {
+            throw DataDirectory.unusable(file, "could not write the file")
+        }
+        let isWritten = Glibc.write(descriptor, bytes, bytes.count) == bytes.count
+        let isDone = isWritten && fsync(descriptor) == 0
+        let failure = errno
+        close(descriptor)
+        errno = failure
+        guard isDone, rename(temporary, file) == 0, DurableStore.isSynced(folder)
+        else { throw DataDirectory.unusable(file, "could not write the file") }
+    }
+
+    private static func cause(_ code: Int32) -> String { String(cString: strerror(code)) }
+}
