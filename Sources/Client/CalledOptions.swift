@@ -3,10 +3,13 @@ import ControlAPI
 
 /// Options that choose tasks by what people call them.
 struct CalledOptions: ParsableArguments {
-    @Option(help: "Tasks of this name; may be repeated.") var name: [String] = []
+    @Option(help: "Select tasks with this name. Repeat to match any of several names.") var name:
+        [String] = []
     @Option(
         name: [.customShort("l"), .long],
-        help: "Tasks with this label, KEY=VALUE or just KEY; with several, those that have all.")
+        help: ArgumentHelp(
+            "Select tasks with this label. Repeat to require several labels.",
+            valueName: "key[=value]"))
     var label: [String] = []
 
     var choice: TaskChoice { TaskChoice(names: name, labels: label) }

@@ -10,14 +10,20 @@ package func runClient() async { await ClientCommand.main() }
 struct ClientCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "client",
-        abstract: "Runs commands on a Magpie cluster, by way of any of its nodes.",
+        abstract: "Run and manage tasks on a Magpie cluster.",
         discussion: """
-            The node is chosen by --node, else by MAGPIE_NODE, else it is the socket of this \
-            machine's daemon. Exit codes: of 'run', 'wait' and 'exec' the program's own (128 + signal, 126 \
-            not executable, 127 not found, 137 also when out of memory), 124 for a task that ended \
-            with 0 because its time was up, 125 for an error of Magpie; of the others 0, 1 for an \
-            error, or 64 for a command line that makes no sense. \
-            IDs may be shortened to a beginning or an end that only one task has.
+            The client can talk to any node of the cluster. It uses --node, then the MAGPIE_NODE \
+            environment variable, then the socket of the daemon on this machine. You can shorten \
+            a task ID to a unique prefix or suffix.
+
+            'run', 'wait' and 'exec' exit with the program's exit code, or with:
+              124    the task timed out, and its program exited with 0
+              125    Magpie reported an error
+              126    the program is not executable
+              127    the program was not found
+              128+N  signal N ended the program (137 also means out of memory)
+
+            Other commands exit with 0 on success, 1 on error and 64 on invalid usage.
             """,
         version: SoftwareVersion.text,
         subcommands: [
@@ -106,7 +112,9 @@ struct ClientFailure: Error {
 struct CommonOptions: ParsableArguments {
     @Option(
         name: [.customShort("N"), .long],
-        help: "The node to ask: HOST:PORT or unix:PATH (default: MAGPIE_NODE, else this machine's)."
+        help: ArgumentHelp(
+            "Node to connect to: HOST:PORT or unix:PATH (default: $MAGPIE_NODE, or the "
+                + "local daemon).", valueName: "address")
     )
     var node: String?
 }
@@ -121,6 +129,7 @@ enum Format: String, ExpressibleByArgument, CaseIterable {
 
 /// Options of commands that list.
 struct ListOptions: ParsableArguments {
-    @Option(name: [.customShort("o"), .long], help: "table, wide, json or name.")
+    @Option(
+        name: [.customShort("o"), .long], help: ArgumentHelp("Output format.", valueName: "format"))
     var output: Format = .table
 }

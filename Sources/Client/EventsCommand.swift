@@ -7,19 +7,23 @@ import NIOHTTP1
 /// `client events`: what has happened to a task, or what happens in the cluster from now on.
 struct EventsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "events", abstract: "Show the history of a task, or follow the cluster.",
+        commandName: "events", abstract: "Show a task's history, or stream cluster events.",
         discussion: """
-            With an ID: submission, each attempt with its node and fencing token, and the end; with \
-            -f also what comes, until the task has ended. Times are those of the nodes' own clocks. \
-            Without an ID: changes of all tasks and members as they come, until interrupted.
+            With an ID, shows the task's submission, each attempt with its node and fencing \
+            token, and its result. Timestamps come from each node's own clock.
+
+            Without an ID, streams changes to all tasks and nodes until interrupted.
             """)
 
     @OptionGroup var common: CommonOptions
-    @Option(name: [.customShort("o"), .long], help: "table or json (one object a line).")
+    @Option(
+        name: [.customShort("o"), .long],
+        help: ArgumentHelp("Output format; json prints one object per line.", valueName: "format"))
     var output: EventFormat = .table
-    @Flag(name: [.customShort("f"), .long], help: "Stay until the task has ended.")
+    @Flag(
+        name: [.customShort("f"), .long], help: "Keep printing new events until the task finishes.")
     var follow = false
-    @Argument(help: "The task's ID, or a beginning or end that only it has.") var id: String?
+    @Argument(help: "Task ID, or a unique prefix or suffix.") var id: String?
 
     func run() async throws {
         try await reporting {

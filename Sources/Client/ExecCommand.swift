@@ -9,29 +9,45 @@ import NIOHTTP1
 /// `client exec`: runs another program in a running task's container.
 struct ExecCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "exec", abstract: "Run another program beside a running task's own.",
+        commandName: "exec", abstract: "Run a command in a running task's container.",
         usage: "client exec [<options>] <id> <command> …",
         discussion: """
-            It runs as the task's user, sees what the task sees, and shares its limits. It ends \
-            with this client, with the task, and with the daemon of the task's node; so does what \
-            it has started. Options end at the ID.
+            The command runs as the task's user and shares the task's files, network and limits. \
+            The command and its child processes are stopped when this client exits, the task \
+            finishes, or the daemon on the task's node stops. Options must come before the task \
+            ID.
+
+            Example:
+              client exec -it 3f9a sh
             """)
 
     @OptionGroup var common: CommonOptions
-    @Flag(name: [.customShort("i"), .long], help: "It reads what comes in here.")
+    @Flag(name: [.customShort("i"), .long], help: "Attach standard input.")
     var stdin = false
-    @Flag(name: [.customShort("t"), .long], help: "It has a terminal; with -i this one.")
+    @Flag(
+        name: [.customShort("t"), .long],
+        help: "Allocate a terminal. Use with -i for an interactive session.")
     var tty = false
     @Option(
         name: [.customShort("u"), .long],
-        help: "USER[:GROUP], as the task's root file system knows them (default: the task's own).")
+        help: ArgumentHelp(
+            "User and group, by name or ID, from the task's root file system (default: "
+                + "the task's user).", valueName: "user[:group]"))
     var user: String?
-    @Option(name: [.customShort("e"), .long], help: "KEY=VALUE, or KEY to take it from here.")
+    @Option(
+        name: [.customShort("e"), .long],
+        help: ArgumentHelp(
+            "Set an environment variable. KEY alone copies its local value. Repeatable.",
+            valueName: "key[=value]"))
     var env: [String] = []
     @Option(
-        name: [.customShort("w"), .long], help: "Where it starts (default: where the task did).")
+        name: [.customShort("w"), .long],
+        help: ArgumentHelp("Working directory (default: the task's).", valueName: "path"))
     var workdir: String?
-    @Argument(parsing: .captureForPassthrough, help: "The task, the program and its arguments.")
+    @Argument(
+        parsing: .captureForPassthrough,
+        help: ArgumentHelp(
+            "Task ID, then the program and its arguments.", valueName: "id-and-command"))
     var words: [String] = []
 
     func run() async throws {

@@ -10,10 +10,10 @@ import Secrets
 /// `client image`: the images of the cluster.
 struct ImageCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "image", abstract: "Show and change the images of the cluster.",
+        commandName: "image", abstract: "Manage the cluster's images.",
         discussion: """
-            A name holds for the whole cluster: what was imported on one node runs on every node. \
-            The nodes get images from each other.
+            Image names are cluster-wide. An image that is imported or pulled on one node can run \
+            on every node; nodes copy images from each other.
             """,
         subcommands: [
             ImageListCommand.self, ImageImportCommand.self, ImagePullCommand.self,
@@ -24,7 +24,10 @@ struct ImageCommand: AsyncParsableCommand {
 /// `client image ls`: all names.
 struct ImageListCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "ls", abstract: "Show the images of the cluster by name.", aliases: ["list"])
+        commandName: "ls", abstract: "List images.",
+        discussion: """
+            The HERE column shows whether the connected node has a complete copy.
+            """, aliases: ["list"])
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
@@ -61,17 +64,22 @@ struct ImageListCommand: AsyncParsableCommand {
 /// `client image import`: takes a file or a directory in.
 struct ImageImportCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "import", abstract: "Make an image of a file or a directory.",
+        commandName: "import", abstract: "Import an image from a file or directory.",
         discussion: """
-            FILE is a tarball of a root file system (plain, gzip, xz or zstd), of an OCI layout, or \
-            of 'docker save'; a directory is a root file system or an OCI layout. Of several \
-            images in it, NAME chooses one. The command waits until a second node has the image; \
-            the others get it when they need it.
+            The path is a tar archive (plain, gzip, xz or zstd) of a root file system, an OCI \
+            layout or 'docker save' output, or a directory with a root file system or an OCI \
+            layout. If it contains several images, the name selects one.
+
+            Waits until a second node has a copy, then prints the image's digest. Other nodes \
+            fetch the image when they need it.
+
+            Example:
+              client image import app.tar app:1.0
             """)
 
     @OptionGroup var common: CommonOptions
-    @Argument(help: "A file, or a directory.") var path: String
-    @Argument(help: "What the image is called from now on: NAME or NAME:TAG.") var name: String
+    @Argument(help: "Archive or directory to import.") var path: String
+    @Argument(help: "Name for the image: NAME or NAME:TAG.") var name: String
 
     func run() async throws {
         let image = try await reporting {
@@ -88,15 +96,25 @@ struct ImageImportCommand: AsyncParsableCommand {
 /// `client image pull`: gets an image from a registry.
 struct ImagePullCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "pull", abstract: "Get an image from a registry, for the whole cluster.")
+        commandName: "pull", abstract: "Pull an image from a registry into the cluster.",
+        discussion: """
+            The connected node downloads the image, and other nodes copy it when they need it. \
+            Prints the image's digest.
+
+            Example:
+              client image pull alpine:3.20
+            """)
 
     @OptionGroup var common: CommonOptions
-    @Argument(help: "[HOST[:PORT]/]PATH[:TAG][@DIGEST].") var reference: String
-    @Option(help: "What the image is called from now on (default: the reference).")
+    @Argument(help: "Image reference: [HOST[:PORT]/]PATH[:TAG][@DIGEST].") var reference: String
+    @Option(help: "Name for the image in the cluster (default: the reference).")
     var name: String?
-    @Option(help: "A file with USER:PASSWORD (default: what docker or podman login has stored).")
+    @Option(
+        help: ArgumentHelp(
+            "File that contains USER:PASSWORD (default: the credentials saved by "
+                + "'docker login' or 'podman login').", valueName: "file"))
     var credentials: String?
-    @Option(help: "A file with the certificate of the registry's authority, in PEM.")
+    @Option(help: ArgumentHelp("PEM file with the registry's CA certificate.", valueName: "file"))
     var authority: String?
 
     func run() async throws {
@@ -122,12 +140,15 @@ struct ImagePullCommand: AsyncParsableCommand {
 /// `client image rm`: takes names away.
 struct ImageRemoveCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "rm", abstract: "Take names of images away.",
-        discussion: "Tasks that were submitted with the name keep their image.", aliases: ["remove"]
+        commandName: "rm", abstract: "Remove image names.",
+        discussion: """
+            Tasks that were already submitted with a name keep their image. To free disk space, \
+            run 'client image prune'.
+            """, aliases: ["remove"]
     )
 
     @OptionGroup var common: CommonOptions
-    @Argument(help: "The names.") var names: [String]
+    @Argument(help: ArgumentHelp("Image names to remove.", valueName: "name")) var names: [String]
 
     func run() async throws {
         try await reporting {
@@ -143,9 +164,10 @@ struct ImageRemoveCommand: AsyncParsableCommand {
 /// `client image prune`: makes room on one node.
 struct ImagePruneCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "prune", abstract: "Remove what one node keeps and nobody needs there.",
+        commandName: "prune", abstract: "Delete unused images from one node.",
         discussion: """
-            Images of tasks that have not ended stay, and those that the node keeps for the cluster.
+            Acts on the connected node only. Keeps the images of unfinished tasks, and the \
+            replicas that this node stores for the cluster.
             """)
 
     @OptionGroup var common: CommonOptions

@@ -5,19 +5,22 @@ import NIOHTTP1
 /// `client kill`: sends a signal to running tasks.
 struct KillCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "kill", abstract: "Send a signal to running tasks, wherever they run.",
+        commandName: "kill", abstract: "Send a signal to running tasks.",
         discussion: """
-            The signal goes to the program alone. To end a task with all that belongs to it, and \
-            not to have it run again, there is 'client cancel'.
+            Only the task's main process gets the signal, and the task's restart policy still \
+            applies. To stop all of its processes and prevent a restart, use 'client cancel'.
+
+            Example:
+              client kill -s HUP --name web
             """)
 
     @OptionGroup var common: CommonOptions
     @Option(
         name: [.customShort("s"), .long],
-        help: "The signal, such as INT, SIGUSR1, RTMIN+1 or 10 (default: KILL).")
+        help: "Signal name or number, such as INT, SIGUSR1, RTMIN+1 or 10.")
     var signal = "KILL"
     @OptionGroup var called: CalledOptions
-    @Argument(help: "The tasks' IDs, or beginnings or ends that only they have.")
+    @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
     var ids: [String] = []
 
     func validate() throws { try called.check(ids) }

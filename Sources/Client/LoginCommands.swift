@@ -7,21 +7,33 @@ import Secrets
 /// `client login`: keeps a node's token and certificate for later commands.
 struct LoginCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "login", abstract: "Log in to a node's API over TCP, with a token.",
+        commandName: "login", abstract: "Log in to a node's TCP API with a token.",
         discussion: """
-            The token, from 'daemon api-token' on the node, is asked for at the terminal, or read \
-            from the input or --token-file; it never stands on a command line. The node's certificate \
-            is shown by its fingerprint, which must be the one that the daemon printed when it \
-            started; later commands take no other one. Both are kept in ~/.config/magpie/logins.json, \
-            which you alone can read, until 'client logout'.
+            Create a token with 'daemon api-token' on the node. The client prompts for it, or \
+            reads it from standard input or --token-file. It is never passed on the command line.
+
+            The client shows the fingerprint of the node's certificate. Check that it matches the \
+            one that the daemon printed at startup. Later commands accept only this certificate.
+
+            The token and certificate are saved in ~/.config/magpie/logins.json, readable only by \
+            you, until you run 'client logout'.
             """)
 
-    @Argument(help: "HOST:PORT of the node's --api.") var node: String
-    @Option(help: "The fingerprint that the certificate must have, sha256:…") var fingerprint:
-        String?
-    @Option(help: "A file that holds the token, and that nobody else can read.")
+    @Argument(help: ArgumentHelp("Address of the node's --api listener.", valueName: "host:port"))
+    var node: String
+    @Option(
+        help: ArgumentHelp(
+            "Expected certificate fingerprint. Skips the confirmation prompt.",
+            valueName: "sha256:hex")) var fingerprint: String?
+    @Option(
+        help: ArgumentHelp(
+            "Read the token from this file. Other users must not be able to read it.",
+            valueName: "file"))
     var tokenFile: String?
-    @Option(help: "Trust authorities instead of the certificate: a file in PEM, or 'system'.")
+    @Option(
+        help: ArgumentHelp(
+            "Verify the certificate against these CAs instead of pinning it: a PEM "
+                + "file, or 'system'.", valueName: "file"))
     var ca: String?
 
     func validate() throws {
@@ -117,12 +129,15 @@ struct LoginCommand: AsyncParsableCommand {
 /// `client logout`: forgets a node's token and certificate.
 struct LogoutCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "logout", abstract: "Forget the token and certificate of a node.",
+        commandName: "logout", abstract: "Delete the saved token and certificate of a node.",
         discussion: """
-            The token itself stays good until it expires; 'daemon api-token revoke' on the node ends it.
+            The token stays valid until it expires. To revoke it, run 'daemon api-token revoke' \
+            on the node.
             """)
 
-    @Argument(help: "HOST:PORT, as for 'login'.") var node: String
+    @Argument(
+        help: ArgumentHelp("Address that was given to 'client login'.", valueName: "host:port"))
+    var node: String
 
     func run() async throws {
         try await reporting {

@@ -6,7 +6,7 @@ import NIOHTTP1
 /// `client nodes`: the membership view, and what a person can say about a member.
 struct NodesCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "nodes", abstract: "Show the members of the cluster.",
+        commandName: "nodes", abstract: "List, forget or evict nodes.",
         subcommands: [NodesListCommand.self, ForgetCommand.self, EvictCommand.self],
         defaultSubcommand: NodesListCommand.self)
 }
@@ -14,7 +14,12 @@ struct NodesCommand: AsyncParsableCommand {
 /// `client nodes list`, or `client nodes` for short.
 struct NodesListCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "Show the members of the cluster.")
+        commandName: "list", abstract: "List the cluster's nodes.",
+        discussion: """
+            Shows the membership as the connected node sees it. LOCK is the node's role in the \
+            cluster lock (leader or voter). LOAD is the share of its CPU or memory that is \
+            reserved, whichever is larger.
+            """)
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
@@ -62,14 +67,15 @@ struct NodesListCommand: AsyncParsableCommand {
 /// `client nodes forget`: declares a node gone for good.
 struct ForgetCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "forget", abstract: "Declare a node gone for good.",
+        commandName: "forget", abstract: "Declare a dead node permanently lost.",
         discussion: """
-            Tasks that wait for the node may then run elsewhere. Refused while the node is alive or its lease is not over; \
-            should it come back, its containers are ended before it works again.
+            Tasks that wait for the node ('client run --on-partition wait') can then run \
+            elsewhere. Fails while the node is alive or its lease has not expired. If the node \
+            returns, it stops its containers before it accepts new tasks.
             """)
 
     @OptionGroup var common: CommonOptions
-    @Argument(help: "The node's name, or its ID or the beginning of that.") var node: String
+    @Argument(help: "Node name, ID or ID prefix.") var node: String
 
     func run() async throws {
         try await reporting {
@@ -82,18 +88,23 @@ struct ForgetCommand: AsyncParsableCommand {
 /// `client nodes evict`: shuts a node's key out for good.
 struct EvictCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "evict", abstract: "Shut a node out of the cluster for good.",
+        commandName: "evict", abstract: "Permanently ban a node from the cluster.",
         discussion: """
-            Nothing that bears the node's key is heard any more, its tokens are void, and it can't join again under this key. \
-            Its tasks run elsewhere once its lease is over, those that wait for it too: turn the machine off, or such a task may \
-            run twice while the node has not heard of it. The lock's voters must agree; where most of them are out of reach this \
-            waits for them.
+            The cluster rejects all messages from the node's key, and its join tokens become \
+            invalid. The node cannot rejoin with that key.
+
+            Its tasks run elsewhere once its lease expires, including tasks with '--on-partition \
+            wait'. Turn the machine off first, or such a task may run twice until the node learns \
+            of its eviction.
+
+            Eviction needs a quorum of the lock's voters; the command waits until there is one. \
+            Prints the names of the evicted nodes.
             """)
 
     @OptionGroup var common: CommonOptions
-    @Flag(help: "Evict those, too, whom the node has let in, directly or by way of others.")
+    @Flag(help: "Also evict every node that this node admitted, directly or indirectly.")
     var cascade = false
-    @Argument(help: "The node's name, or its ID or the beginning of that.") var node: String
+    @Argument(help: "Node name, ID or ID prefix.") var node: String
 
     func run() async throws {
         let evicted = try await reporting {

@@ -8,17 +8,25 @@ import NIOHTTP1
 /// `client run`: submits a task, and unless told otherwise stays with it to its end.
 struct RunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "run", abstract: "Run a command somewhere in the cluster.",
+        commandName: "run", abstract: "Run a command as a task on any node of the cluster.",
         discussion: """
-            Options end at the command: 'run ls -l', 'run ls -- -l' and 'run -- ls -l' are the \
-            same task. The first Ctrl-C is passed on, a second within a second cancels the task, \
-            one more ends the client. SIGTERM and SIGHUP are passed on too; a task that does not \
-            run yet, or would be started anew by --restart, is canceled. A lost connection to the \
-            node never ends a task.
+            Submits the task, streams its output and exits with its exit code. Options must come \
+            before the command: 'run ls -l', 'run ls -- -l' and 'run -- ls -l' are the same task. \
+            The command runs without a shell.
+
+            Ctrl-C sends SIGINT to the task. A second Ctrl-C within one second cancels the task, \
+            and a third exits the client. SIGTERM and SIGHUP are forwarded too; they cancel a \
+            task that has not started yet or that --restart would run again. Losing the \
+            connection to the node never stops a task.
+
+            Examples:
+              client run echo hello
+              client run -d --name build --cpus 2 --memory 1G make -j2
+              client run -it --image alpine sh
             """)
 
     @OptionGroup var common: CommonOptions
-    @Flag(name: [.customShort("d"), .long], help: "Print the task's ID and leave.")
+    @Flag(name: [.customShort("d"), .long], help: "Print the task ID and exit without waiting.")
     var detach = false
     @Flag(
         name: [.customShort("i"), .long],
@@ -39,7 +47,9 @@ struct RunCommand: AsyncParsableCommand {
     var rootfs: String?
     @Option(help: "Image to run in: NAME, NAME:TAG or NAME@DIGEST; see: client image.")
     var image: String?
-    @Option(help: "When to pull --image from its registry (default: missing).")
+    @Option(
+        help: ArgumentHelp(
+            "When to pull --image from its registry (default: missing).", valueName: "policy"))
     var pull: PullPolicy?
     @Option(name: [.customShort("v"), .long], help: "HOST:CONTAINER[:ro].")
     var volume: [String] = []
@@ -70,10 +80,15 @@ struct RunCommand: AsyncParsableCommand {
     @Option(help: "A label KEY=VALUE that the node must carry.")
     var constraint: [String] = []
     @OptionGroup(title: "Container") var container: ContainerArguments
-    @Option(help: "How many disks must hold the task: 1, 2 (default), … or majority.")
+    @Option(
+        help: ArgumentHelp(
+            "Number of nodes that must store the task on disk before the submission "
+                + "succeeds: 1 or more, or majority (default: 2).", valueName: "count"))
     var ack: String?
 
-    @Argument(parsing: .captureForPassthrough, help: "The program and its arguments.")
+    @Argument(
+        parsing: .captureForPassthrough,
+        help: "Program and arguments. Optional if --image has a default command.")
     var command: [String] = []
 
     func run() async throws {

@@ -6,18 +6,18 @@ import NIOHTTP1
 /// `client stats`: what running tasks use at this moment.
 struct StatsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "stats", abstract: "Show what running tasks use, wherever they run.",
+        commandName: "stats", abstract: "Show the resource usage of running tasks.",
         discussion: """
-            Without IDs all running tasks are shown, and those whose nodes do not answer are left \
-            out. With --follow they are measured again and again, until they have ended; CPU is \
-            then what they use of a core between two measurements.
+            Without IDs, shows all running tasks except those whose nodes do not respond. With \
+            --follow, repeats until the tasks finish; the CPU column then shows the percentage of \
+            one core used between two samples.
             """)
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
-    @Flag(name: [.customShort("f"), .long], help: "Measure again every second.")
+    @Flag(name: [.customShort("f"), .long], help: "Take a new sample every second.")
     var follow = false
-    @Argument(help: "The tasks' IDs, or beginnings or ends that only they have.")
+    @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
     var ids: [String] = []
 
     /// How long the pause between two measurements is.

@@ -16,12 +16,19 @@ enum TaskState: String, ExpressibleByArgument, CaseIterable {
 /// `client list`: all tasks.
 struct ListCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "Show the tasks.", aliases: ["ps"])
+        commandName: "list", abstract: "List tasks.",
+        discussion: """
+            Lists queued, running and finished tasks in order of submission. A finished task is \
+            listed until its retention time is over (see 'client run --retain').
+
+            Example:
+              client list --state running --label team=ml -o wide
+            """, aliases: ["ps"])
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
     @OptionGroup var called: CalledOptions
-    @Option(help: "Only tasks in this state, such as running or queued; may be repeated.")
+    @Option(help: "Show only tasks in this state. Repeatable.")
     var state: [TaskState] = []
 
     func run() async throws {
@@ -88,11 +95,16 @@ struct ListCommand: AsyncParsableCommand {
 /// `client status`: one task.
 struct StatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "status", abstract: "Show one task.")
+        commandName: "status", abstract: "Show the details of a task.",
+        discussion: """
+            Shows the task's state, a 'client run' command line that submits the same task, its \
+            resource usage once it has finished, and its attempts. The values of environment \
+            variables are not shown.
+            """)
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
-    @Argument(help: "The task's ID, or a beginning or end that only it has.") var id: String
+    @Argument(help: "Task ID, or a unique prefix or suffix.") var id: String
 
     func run() async throws {
         let task = try await reporting {
@@ -142,27 +154,43 @@ extension StatusCommand {
 /// `client logs`: a task's output.
 struct LogsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "logs", abstract: "Show a task's output.")
+        commandName: "logs", abstract: "Print a task's output.",
+        discussion: """
+            Works through any node, wherever the task ran.
+
+            Examples:
+              client logs -f 3f9a
+              client logs --since 10m --stderr 3f9a
+            """)
 
     @OptionGroup var common: CommonOptions
-    @Flag(name: [.customShort("f"), .long], help: "Stay until the task has ended.")
+    @Flag(
+        name: [.customShort("f"), .long], help: "Keep printing new output until the task finishes.")
     var follow = false
-    @Option(name: [.customShort("n"), .long], help: "Begin with the last N lines (or all).")
+    @Option(
+        name: [.customShort("n"), .long],
+        help: ArgumentHelp(
+            "Start with this many of the last lines, or all (default: all).", valueName: "lines"))
     var tail: String?
-    @Option(help: "The output of one attempt alone, as 'client status' numbers them.")
+    @Option(
+        help: ArgumentHelp(
+            "Show only this attempt, as numbered by 'client status'.", valueName: "number"))
     var attempt: UInt32?
     @Option(
-        help: """
-            Nothing older: 10m (before now), 2026-11-24T10:00:00 (local time, unless Z or an \
-            offset follows), or seconds since 1970.
-            """)
+        help: ArgumentHelp(
+            "Show output since this time: a duration ago (10m), a timestamp "
+                + "(2026-11-24T10:00:00, local time unless Z or an offset follows), or "
+                + "seconds since 1970.", valueName: "time"))
     var since: String?
-    @Option(help: "Nothing newer; the same forms.") var until: String?
-    @Flag(name: [.customShort("t"), .long], help: "Put the time before each line.")
+    @Option(
+        help: ArgumentHelp(
+            "Show output up to this time. Same formats as --since.", valueName: "time")) var until:
+        String?
+    @Flag(name: [.customShort("t"), .long], help: "Prefix each line with its timestamp.")
     var timestamps = false
-    @Flag(help: "Standard output alone.") var stdout = false
-    @Flag(help: "Standard error alone.") var stderr = false
-    @Argument(help: "The task's ID, or a beginning or end that only it has.") var id: String
+    @Flag(help: "Show only standard output.") var stdout = false
+    @Flag(help: "Show only standard error.") var stderr = false
+    @Argument(help: "Task ID, or a unique prefix or suffix.") var id: String
 
     func run() async throws {
         try await reporting {
@@ -213,15 +241,21 @@ struct LogsCommand: AsyncParsableCommand {
 /// `client cancel`: ends tasks.
 struct CancelCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "cancel", abstract: "End tasks: SIGTERM, the grace, then SIGKILL.",
+        commandName: "cancel", abstract: "Cancel tasks.",
         discussion: """
-            One that has been canceled already is no error; one that ended otherwise is. With --name or \
-            --label those are canceled that have not ended.
+            A running task gets its stop signal (SIGTERM by default), then SIGKILL after its \
+            grace period. A canceled task is not restarted.
+
+            Canceling a task twice is not an error. Canceling a task that finished in another way \
+            is. --name and --label select only unfinished tasks.
+
+            Example:
+              client cancel --label batch=42
             """)
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var called: CalledOptions
-    @Argument(help: "The tasks' IDs, or beginnings or ends that only they have.")
+    @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
     var ids: [String] = []
 
     func validate() throws { try called.check(ids) }
@@ -239,15 +273,19 @@ struct CancelCommand: AsyncParsableCommand {
 struct WaitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "wait",
-        abstract: "Wait until tasks have ended; exit with the code of the first that failed.",
+        abstract: "Wait for tasks to finish.",
         discussion: """
-            Prints how each ended. With several, each line begins with the ID. With --name or --label those \
-            that have ended already count too, as long as they are known.
+            Prints the final state of each task, and exits with the exit code of the first listed \
+            task that failed. With several tasks, each line starts with the task ID. --name and \
+            --label also select finished tasks that are still retained.
+
+            Example:
+              client wait --label batch=42
             """)
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var called: CalledOptions
-    @Argument(help: "The tasks' IDs, or beginnings or ends that only they have.")
+    @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
     var ids: [String] = []
 
     func validate() throws { try called.check(ids) }
@@ -278,11 +316,14 @@ struct WaitCommand: AsyncParsableCommand {
 /// `client why`: why no node has taken a task.
 struct WhyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "why", abstract: "Show for each node why it has not taken a task.")
+        commandName: "why", abstract: "Explain why a task is still queued.",
+        discussion: """
+            Shows, for each node, why it has not claimed the task.
+            """)
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
-    @Argument(help: "The task's ID, or a beginning or end that only it has.") var id: String
+    @Argument(help: "Task ID, or a unique prefix or suffix.") var id: String
 
     func run() async throws {
         let reasons = try await reporting {
