@@ -41,6 +41,30 @@ package struct TaskSpec: Hashable, Sendable {
     /// Fields written by a newer version, kept as they came so that they are passed on.
     package var unknownFields: [UInt8] = []
 
+    /// The wire tag and format of each property but `options`; see `SpecField` for how to choose a tag.
+    static let fields: [SpecField] = [
+        .list(1, \.command, of: text, max: listCountMax),
+        .list(2, \.environment, of: text, max: listCountMax),
+        .optional(3, \.workingDirectory, text),
+        .value(4, \.rootfs, .directory, unless: { $0.directoryPath == nil }),
+        .value(5, \.resources, .resources),
+        .value(6, \.pidsMax, .varint32),
+        .list(7, \.volumes, of: .volume, max: listCountMax),
+        .value(8, \.restart, .codable),
+        .flag(9, \.onPartition, is: .wait),
+        .optional(10, \.timeout, .nanoseconds),
+        .value(11, \.grace, .nanoseconds),
+        .list(12, \.constraints, of: text, max: listCountMax),
+        .optional(13, \.retention, .nanoseconds),
+        .optional(14, \.attemptsMax, .varint32),
+        .value(54, \.rootfs, .image, unless: { $0.imageName == nil }),
+        .optional(55, \.name, text),
+        .list(57, \.labels, of: text, max: listCountMax),
+        .value(59, \.unnamedLimits, .unnamedLimits, unless: { $0.isEmpty }),
+    ]
+
+    private static let text = FieldFormat.text(max: textSizeBytesMax)
+
     /// Whether the user named a limit on memory, CPU or processes.
     ///
     /// Older versions did not record that: their tasks count as naming what differs from the default.
@@ -77,6 +101,16 @@ package enum RootFilesystem: Hashable, Sendable {
     /// task is taken in, so that all its attempts run the same.
     case image(ImageName, ImageDigest?)
 
+    /// The path, if this is a directory.
+    package var directoryPath: String? {
+        if case .directory(let path) = self { path } else { nil }
+    }
+
+    /// The name, if this is an image.
+    package var imageName: ImageName? {
+        if case .image(let name, _) = self { name } else { nil }
+    }
+
     /// The image that is needed, once it is known which.
     package var imageDigest: ImageDigest? {
         if case .image(_, let digest) = self { digest } else { nil }
@@ -98,4 +132,61 @@ package struct VolumeMount: Hashable, Sendable {
         self.target = target
         self.isReadOnly = isReadOnly
     }
+}
+
+extension FieldFormat<RootFilesystem> {
+    fileprivate static let directory = Self(
+        write: { rootfs, writer in
+            if let path = rootfs.directoryPath { writer.string(path) }
+        },
+        read: { (reader) throws(CodecError) in
+            .directory(try reader.string(max: TaskSpec.textSizeBytesMax))
+        })
+
+    fileprivate static let image = Self(
+        write: { rootfs, writer in
+            rootfs.imageName?.encode(into: &writer)
+            writer.bool(rootfs.imageDigest != nil)
+            rootfs.imageDigest?.encode(into: &writer)
+        },
+        read: { (reader) throws(CodecError) in
+            let name = try ImageName(from: &reader)
+            return .image(name, try reader.bool() ? try ImageDigest(from: &reader) : nil)
+        })
+}
+
+extension FieldFormat<Resources> {
+    fileprivate static let resources = Self(
+        write: { resources, writer in
+            writer.varint(UInt64(resources.cpuMillis))
+            writer.varint(resources.memoryBytes)
+        },
+        read: { (reader) throws(CodecError) in
+            Resources(cpuMillis: try reader.varint32(), memoryBytes: try reader.varint())
+        })
+}
+
+extension FieldFormat<VolumeMount> {
+    fileprivate static let volume = Self(
+        write: { volume, writer in
+            writer.string(volume.source)
+            writer.string(volume.target)
+            writer.bool(volume.isReadOnly)
+        },
+        read: { (reader) throws(CodecError) in
+            VolumeMount(
+                source: try reader.string(max: TaskSpec.textSizeBytesMax),
+                target: try reader.string(max: TaskSpec.textSizeBytesMax),
+                isReadOnly: try reader.bool())
+        })
+}
+
+extension FieldFormat<UnnamedLimits> {
+    fileprivate static let unnamedLimits = Self(
+        write: { $1.byte($0.rawValue) },
+        read: { (reader) throws(CodecError) in
+            let limits = UnnamedLimits(rawValue: try reader.byte())
+            guard !limits.isEmpty else { throw .malformed }
+            return limits
+        })
 }

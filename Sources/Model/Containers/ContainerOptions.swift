@@ -38,6 +38,28 @@ package struct ContainerOptions: Hashable, Sendable {
     /// Whether its users are its own: root in the container is nobody outside of it.
     package var hasUserNamespace = false
 
+    /// The wire tag and format of each property; see `SpecField` for how to choose a tag.
+    static let fields: [SpecField] = [
+        .optional(20, \.options.user, text),
+        .optional(22, \.options.hostname, .text(max: hostnameSizeBytesMax)),
+        .optional(26, \.options.stopSignal, .signal),
+        .flag(28, \.options.network, is: .host),
+        .list(30, \.options.tmpfs, of: .tmpfs, max: listCountMax),
+        .flag(32, \.options.isRootReadOnly),
+        .list(34, \.options.capabilitiesDropped, of: text, max: listCountMax),
+        .list(36, \.options.capabilitiesAdded, of: text, max: listCountMax),
+        .list(38, \.options.ulimits, of: .ulimit, max: listCountMax),
+        .optional(40, \.options.shmSizeBytes, .varint),
+        .optional(42, \.options.diskBytes, .varint),
+        .flag(43, \.options.isBestEffort),
+        .flag(44, \.options.hasInput),
+        .optional(46, \.options.terminal, .codable),
+        .flag(48, \.options.hasUserNamespace),
+        .optional(52, \.options.entrypoint, .list(of: text, max: listCountMax)),
+    ]
+
+    private static let text = FieldFormat.text(max: textSizeBytesMax)
+
     /// How many mounts, capabilities or limits a task may ask for, of each.
     package static let listCountMax = 64
     /// The longest user, host name or path among them, in bytes.
@@ -124,4 +146,41 @@ package struct Ulimit: Hashable, Sendable {
         self.soft = soft
         self.hard = hard
     }
+}
+
+extension FieldFormat<Int32> {
+    fileprivate static let signal = Self(
+        write: { $1.signed(Int64($0)) },
+        read: { (reader) throws(CodecError) in
+            let signal = try reader.signed()
+            guard (1...64).contains(signal) else { throw .outOfBounds }
+            return Int32(signal)
+        })
+}
+
+extension FieldFormat<TmpfsMount> {
+    fileprivate static let tmpfs = Self(
+        write: { mount, writer in
+            writer.string(mount.target)
+            writer.varint(mount.sizeBytes ?? 0)
+        },
+        read: { (reader) throws(CodecError) in
+            let target = try reader.string(max: ContainerOptions.textSizeBytesMax)
+            let size = try reader.varint()
+            return TmpfsMount(target: target, sizeBytes: size == 0 ? nil : size)
+        })
+}
+
+extension FieldFormat<Ulimit> {
+    fileprivate static let ulimit = Self(
+        write: { limit, writer in
+            writer.byte(limit.kind.rawValue)
+            writer.varint(limit.soft)
+            writer.varint(limit.hard)
+        },
+        read: { (reader) throws(CodecError) in
+            guard let kind = Ulimit.Kind(rawValue: try reader.byte()) else { throw .malformed }
+            let soft = try reader.varint()
+            return Ulimit(kind: kind, soft: soft, hard: try reader.varint())
+        })
 }

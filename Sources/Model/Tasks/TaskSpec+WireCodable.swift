@@ -1,0 +1,68 @@
+extension TaskSpec: WireCodable {
+    /// The largest encoding of a spec that a node accepts, in bytes.
+    package static let sizeBytesMax = 256 << 10
+    /// The longest single text in a spec, in bytes.
+    package static let textSizeBytesMax = 128 << 10
+    /// How many arguments, variables, volumes or constraints a spec may have of each.
+    package static let listCountMax = 4096
+
+    private static let taskFields = fields.sorted { $0.tag < $1.tag }
+    private static let allFields = (fields + ContainerOptions.fields).sorted { $0.tag < $1.tag }
+    /// Traps if two rows have the same tag.
+    private static let fieldsByTag = Dictionary(
+        uniqueKeysWithValues: allFields.map { ($0.tag, $0) })
+
+    /// Writes tagged fields in rising order, those at their default left out.
+    package func encode(into writer: inout ByteWriter) {
+        guard !unknownFields.isEmpty else { return writer.counted(encodeKnownFields) }
+        var known = ByteWriter()
+        encodeKnownFields(into: &known)
+        writer.counted { [unknownFields] in $0.fields(known.bytes, and: unknownFields) }
+    }
+
+    private func encodeKnownFields(into content: inout ByteWriter) {
+        // Most tasks set no container option, and encoding is on the daemon's hot path.
+        let fields = options == ContainerOptions() ? TaskSpec.taskFields : TaskSpec.allFields
+        for field in fields { field.write(self, &content) }
+    }
+
+    /// Reads a spec; unknown fields are kept.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        var fields = ByteReader(try reader.blob(max: TaskSpec.sizeBytesMax))
+        var spec = TaskSpec(command: [])
+        spec.unknownFields = try fields.fields { (tag, content) throws(CodecError) in
+            guard let field = TaskSpec.fieldsByTag[tag] else { return false }
+            try field.read(&spec, &content)
+            return true
+        }
+        guard spec.hasProgram else { throw .malformed }
+        self = spec
+    }
+
+    /// Whether other nodes, and this one after a restart, can read the spec as it is.
+    ///
+    /// A spec beyond the bounds of its codec could be written, but never be read again.
+    package var isReadable: Bool {
+        let bytes = encoded
+        return bytes.count <= TaskSpec.sizeBytesMax && (try? TaskSpec(decoding: bytes)) == self
+    }
+}
+
+extension TaskSpec {
+    /// Tags of fields that a newer version wrote and that change what the task means: a node that does
+    /// not know them must not run it.
+    ///
+    /// From tag 20 on, an even tag must be understood by whoever runs the task, and an odd one may be
+    /// passed over. A field whose content gets a new meaning gets a new tag. Bounded, for what is
+    /// shown of it.
+    package var fieldsNotUnderstood: [UInt64] {
+        var reader = ByteReader(unknownFields)
+        var tags: [UInt64] = []
+        while reader.remaining > 0, tags.count < ContainerOptions.listCountMax,
+            let tag = try? reader.varint(), (try? reader.blob(max: TaskSpec.sizeBytesMax)) != nil
+        {
+            if tag.isMultiple(of: 2) { tags.append(tag) }
+        }
+        return tags
+    }
+}
