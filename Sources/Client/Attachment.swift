@@ -44,8 +44,8 @@ struct Attachment {
             let code = Attachment.code(of: task)
             guard hasGap || gap != nil else { return code }
             Output.error(
-                "client: output may be missing; have the task write what must be whole to a volume: "
-                    + "client run -v DIR:DIR")
+                "client: output may be missing; write important output to a volume: client "
+                    + "run -v DIR:DIR")
             return code == 0 ? 125 : code
         }
     }
@@ -135,13 +135,15 @@ struct Attachment {
         let absence = ContinuousClock.now - progress.lastSign
         guard absence < Attachment.absenceMax else {
             throw ClientFailure(
-                "lost the node at \(connection.name); the task goes on: client wait \(task)",
+                "lost the connection to the node at \(connection.name); the task "
+                    + "continues; see: client wait \(task)",
                 code: 125)
         }
         guard absence > Attachment.absenceSilent, !progress.isAbsenceTold else { return }
         progress.isAbsenceTold = true
         Output.error(
-            "client: lost the node at \(connection.name); the task goes on, trying to come back")
+            "client: lost the connection to the node at \(connection.name); the task "
+                + "continues; reconnecting")
     }
 
     /// A task that nobody takes is no error, but a person should know why nothing happens.
@@ -150,7 +152,7 @@ struct Attachment {
             guard (try? await Task.sleep(for: Attachment.hintAfter)) != nil,
                 let view = try? await state(), view.state == "queued"
             else { return }
-            Output.error("client: no node has taken the task yet; see: client why \(task)")
+            Output.error("client: no node has claimed the task yet; see: client why \(task)")
         }
     }
 
@@ -228,13 +230,14 @@ struct Attachment {
             guard isInteractive else { throw error.ending(errorCode: 1) }
             guard !Output.isHungUp(error.descriptor) else {
                 throw ClientFailure(
-                    "the terminal was closed; the task goes on: client logs \(task)",
+                    "the terminal was closed; the task continues; see: client logs \(task)",
                     code: WriteFailure.closedPipeExitCode)
             }
             // `Interrupts.heedTerminal` ends the task before this is shown.
             throw error.ending(
                 errorCode: 125,
-                advice: "the task is told to end, if it still runs; its output: client logs \(task)"
+                advice: "stopping the task if it is still running; see its output with: client "
+                    + "logs \(task)"
             )
         }
     }
@@ -247,7 +250,7 @@ struct Attachment {
         if task.outOfMemory {
             // The node gives details when it was the shared memory that ran out.
             return task.reason.hasPrefix("out of memory: ")
-                ? "ran \(task.reason)" : "ran out of memory; ask for more with --memory"
+                ? "ran \(task.reason)" : "ran out of memory; request more with --memory"
         }
         let isPassive = ["canceled", "lost"].contains(task.state)
         let end = isPassive ? "was \(task.state)" : task.state

@@ -21,8 +21,8 @@ struct CalledOptions: ParsableArguments {
         guard isGiven != ids.isEmpty else { return }
         throw ValidationError(
             isGiven
-                ? "Give either IDs, or --name and --label."
-                : "Say which tasks: give their IDs, --name or --label.")
+                ? "Specify either task IDs or --name and --label, not both."
+                : "Specify the tasks by ID, --name or --label.")
     }
 
     /// The tasks with these IDs, or those in some states that are called so.
@@ -40,6 +40,6 @@ struct CalledOptions: ParsableArguments {
         let called = (name.map { "--name \($0)" } + label.map { "--label \($0)" })
             .joined(separator: " ")
         let states = states.isEmpty ? "" : " is \(states.map(\.rawValue).joined(separator: " or "))"
-        throw ClientFailure("no task with \(called)\(states.isEmpty ? " is known" : states)")
+        throw ClientFailure("no task with \(called)\(states.isEmpty ? " was found" : states)")
     }
 }

@@ -51,6 +51,6 @@ enum CertificateProbe {
 
     /// Nobody answered as TLS does.
     struct NoTLS: Error, CustomStringConvertible {
-        var description: String { "it does not speak TLS 1.3" }
+        var description: String { "it does not support TLS 1.3" }
     }
 }

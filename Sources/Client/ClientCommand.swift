@@ -49,7 +49,7 @@ struct ClientCommand: AsyncParsableCommand {
             } else {
                 try command.run()
             }
-            if command is RunCommand { advice = "; the task was submitted: client list" }
+            if command is RunCommand { advice = "; the task was submitted; see: client list" }
         } catch let failure as ClientFailure {
             Output.error("client: \(failure.message)")
             Glibc.exit(failure.code)

@@ -70,7 +70,7 @@ struct Connection: Sendable {
         if name.utf8.starts(with: "unix:".utf8) {
             let path = String(decoding: name.utf8.dropFirst(5), as: UTF8.self)
             guard !path.isEmpty else {
-                throw InvalidInput("--node \(name): the path of the socket is missing")
+                throw InvalidInput("--node \(name): the socket path is missing")
             }
             guard path.utf8.count < MemoryLayout.size(ofValue: sockaddr_un().sun_path) else {
                 throw InvalidInput("--node \(name): the path is too long for a socket")
@@ -84,7 +84,7 @@ struct Connection: Sendable {
     /// The parts of `HOST:PORT`; an IPv6 address comes without its brackets.
     static func hostAndPort(of name: String) throws -> (host: String, port: Int) {
         let malformed = InvalidInput(
-            "--node \(name.isEmpty ? "''" : name): write HOST:PORT or unix:PATH")
+            "--node \(name.isEmpty ? "''" : name): expected HOST:PORT or unix:PATH")
         guard let colon = name.lastIndex(of: ":"),
             let port = UInt16(name[name.index(after: colon)...])
         else { throw malformed }
@@ -110,7 +110,8 @@ struct Connection: Sendable {
     static func task(_ fragment: String) throws -> String {
         guard !fragment.isEmpty, fragment.allSatisfy({ $0.isHexDigit || $0 == "-" }) else {
             throw InvalidInput(
-                "\(fragment.isEmpty ? "''" : fragment) is no task ID; see: client list")
+                "\(fragment.isEmpty ? "''" : fragment) is not a valid task ID; see: client "
+                    + "list")
         }
         return APIPaths.task(fragment)
     }
@@ -276,8 +277,8 @@ struct Connection: Sendable {
             throw ServerError(
                 status: Int(response.status.code), code: error?.error.code ?? "unknown",
                 message: error?.error.message
-                    ?? "\(name) answered \(response.status); it is no node of Magpie, or of "
-                    + "another version")
+                    ?? "\(name) responded with \(response.status); it is not a Magpie node, or it "
+                    + "runs a different version")
         }
         return response
     }
@@ -303,31 +304,33 @@ struct Unreachable: Error {
     init(node: String, _ error: any Error) {
         self.node = node
         remedy =
-            "Is its daemon running? Start one with `daemon start`, or name another node with "
-            + "--node HOST:PORT or unix:PATH"
+            "Is its daemon running? Start one with `daemon start`, or select another "
+            + "node with --node HOST:PORT or unix:PATH"
         // Of several addresses of a name, the first one that was tried.
         let error = (error as? NIOConnectionError)?.connectionErrors.first?.error ?? error
         if let error = error as? IOError {
             cause = String(cString: strerror(error.errnoCode))
             isRefused = [ECONNREFUSED, ENOENT, EACCES, EPERM, ENOTSOCK].contains(error.errnoCode)
             if [EACCES, EPERM].contains(error.errnoCode) {
-                remedy = "Run as the user whom its daemon runs as"
+                remedy = "Run the client as the same user as the daemon"
             }
         } else if let error = error as? HTTPClientError {
             cause = Unreachable.words(for: error)
             isRefused = error == .connectTimeout
         } else if "\(error)".contains("CERTIFICATE_VERIFY_FAILED") {
-            cause = "its certificate is not one that the login trusts"
+            cause = "its certificate is not trusted by the saved login"
             remedy =
-                "Somebody may be in between. If the node has a new certificate on purpose, compare "
-                + "its fingerprint and log in again: client login \(node)"
+                "The connection may be intercepted. If the certificate was replaced on "
+                + "purpose, check its fingerprint and log in again: client login \(node)"
             (isRefused, isDistrusted) = (true, true)
         } else if "\(error)".contains("WRONG_VERSION_NUMBER") || error is NIOSSLError {
-            cause = "it speaks no TLS, or another one"
-            remedy = "Is the port that of its --api, and is it without --api-insecure-loopback?"
+            cause = "TLS handshake failed"
+            remedy =
+                "Check that this is the node's --api port, and that the node does not use "
+                + "--api-insecure-loopback"
             isRefused = true
         } else if "\(error)".contains("UnknownHost") {
-            cause = "the name can't be resolved"
+            cause = "cannot resolve the host name"
             isRefused = true
         } else {
             cause = "\(error)"
@@ -336,11 +339,11 @@ struct Unreachable: Error {
 
     private static func words(for error: HTTPClientError) -> String {
         switch error {
-        case .connectTimeout: "it does not answer"
-        case .deadlineExceeded, .readTimeout: "it took the request, but did not answer in time"
+        case .connectTimeout: "connection timed out"
+        case .deadlineExceeded, .readTimeout: "the request was sent, but the response timed out"
         case .remoteConnectionClosed:
-            "it closed the connection; it may be going down, or the port is not that of its --api, or "
-                + "it wants a login (client login)"
+            "it closed the connection; it may be shutting down, this may not be its "
+                + "--api port, or it may require 'client login'"
         default: "\(error)"
         }
     }
@@ -369,6 +372,7 @@ func reporting<Value>(
         throw ClientFailure(error.description, code: code)
     } catch let error as DecodingError {
         throw ClientFailure(
-            "the node's answer can't be read; it may be of another version (\(error))", code: code)
+            "cannot decode the node's response; it may run a different version " + "(\(error))",
+            code: code)
     }
 }

@@ -87,7 +87,7 @@ struct EventsCommand: AsyncParsableCommand {
             }
         }
         throw ClientFailure(
-            "the node at \(connection.name) is going down; what happens from now on is not shown")
+            "the node at \(connection.name) is shutting down; later events are not " + "shown")
     }
 
     private func stream(_ connection: Connection, _ path: String) async throws -> EventData {

@@ -96,7 +96,8 @@ struct ExecCommand: AsyncParsableCommand {
             throw Unreachable(node: connection.name, error)
         }
         throw ClientFailure(
-            "lost the node at \(connection.name), and with it the program", code: 125)
+            "lost the connection to the node at \(connection.name), which stops the " + "command",
+            code: 125)
     }
 
     private func show(_ data: Data, of stream: String?) throws {
@@ -109,12 +110,12 @@ struct ExecCommand: AsyncParsableCommand {
 
     private func request(_ terminal: Terminal?) throws -> (task: String, ExecRequest) {
         if let first = words.first, first.hasPrefix("-"), first != "--" {
-            throw ClientFailure("exec: there is no option \(first)", code: 125)
+            throw ClientFailure("exec: unknown option \(first)", code: 125)
         }
         let words = RunCommand.withoutSeparator(words)
         guard let task = words.first, words.count > 1 else {
             throw ClientFailure(
-                "exec: give a task and a command, such as: client exec ID ls -l", code: 125)
+                "exec: specify a task and a command, such as: client exec ID ls -l", code: 125)
         }
         var request = ExecRequest(command: Array(words.dropFirst()))
         if terminal != nil {
@@ -125,7 +126,8 @@ struct ExecCommand: AsyncParsableCommand {
         if stdin { request.stdin = true }
         do {
             // Of several settings of a name, the last one counts.
-            let settings = try Settings.taken(from: (terminal == nil ? [] : ["TERM"]) + env)
+            let settings = try EnvironmentVariables.taken(
+                from: (terminal == nil ? [] : ["TERM"]) + env)
             if !settings.isEmpty { request.environment = settings }
             _ = try request.program()
         } catch {

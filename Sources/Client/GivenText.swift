@@ -8,8 +8,8 @@ import Glibc
 enum GivenText {
     /// What is said of bytes that can't be passed on.
     static let refusal =
-        "is not UTF-8, and can't be passed on as it is; have a shell in the task write it, with "
-        + "printf"
+        "is not UTF-8 and cannot be passed to the task; to produce these bytes, "
+        + "use printf in a shell inside the task"
 
     /// Looks at the words of a command line.
     ///

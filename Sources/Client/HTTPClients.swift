@@ -92,7 +92,7 @@ enum HTTPClients {
         } catch let failure as TextFile.Failure {
             throw InvalidInput("--ca \(path): the file \(failure)")
         } catch {
-            throw InvalidInput("--ca \(path): the file holds no certificate in PEM")
+            throw InvalidInput("--ca \(path): the file contains no PEM certificate")
         }
     }
 

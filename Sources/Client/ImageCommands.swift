@@ -195,8 +195,8 @@ extension ImageCommand {
             let escaped = whole.addingPercentEncoding(withAllowedCharacters: .alphanumerics)
         else {
             throw InvalidInput(
-                "\(name.isEmpty ? "''" : name) is no name of an image: write NAME or NAME:TAG, in "
-                    + "lower case")
+                "\(name.isEmpty ? "''" : name) is not a valid image name; use NAME or "
+                    + "NAME:TAG, in lower case")
         }
         return escaped
     }
@@ -216,11 +216,11 @@ struct ImportSource: AsyncSequence, Sendable {
     init(_ path: String) throws {
         var isDirectory: ObjCBool = false
         guard FileManager.default.fileExists(atPath: path, isDirectory: &isDirectory) else {
-            throw InvalidInput("image import: there is no file or directory \(path)")
+            throw InvalidInput("image import: no such file or directory: \(path)")
         }
         guard access(path, R_OK) == 0 else {
             throw InvalidInput(
-                "image import: \(path) can't be read (\(String(cString: strerror(errno))))")
+                "image import: cannot read \(path): \(String(cString: strerror(errno)))")
         }
         self.path = path
         self.isDirectory = isDirectory.boolValue

@@ -28,8 +28,9 @@ struct ImagePull {
             _ = try await pull(PullRequest(reference: image), of: name, lookup)
         } catch var error as ServerError where policy == .missing {
             error.message =
-                "there is no image \(name) in the cluster, and the pull failed: \(error.message); "
-                + "check the name, or bring the image with `client image import FILE NAME`"
+                "image \(name) is not in the cluster, and the pull failed: "
+                + "\(error.message); check the name, or import the image with `client image "
+                + "import FILE NAME`"
             throw error
         }
     }

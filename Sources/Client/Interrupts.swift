@@ -155,15 +155,16 @@ final class Interrupts: @unchecked Sendable {
             guard lock.withLock({ self.connection == nil }) else { return }
             leave(
                 signal,
-                "the node has not answered; if it took the task, it runs, and this ends it: "
-                    + "client cancel \(task)")
+                "the node has not responded, and the task may have been accepted; to stop "
+                    + "it, run: client cancel \(task)")
         }
     }
 
     /// Says early how the task can be ended: who wants the client to end may kill it soon.
     private func tellDelay() {
         Output.error(
-            "client: the node does not answer; trying on to end the task; by hand: client cancel "
+            "client: the node is not responding; still trying to stop the task; to do "
+                + "it yourself, run: client cancel "
                 + task)
     }
 
@@ -176,7 +177,8 @@ final class Interrupts: @unchecked Sendable {
                 // It has ended.
             } catch {
                 let cause = (error as? ServerError)?.message ?? "the node can't be reached"
-                leave(signal, "\(cause); the task goes on, and this ends it: client cancel \(task)")
+                leave(
+                    signal, "\(cause); the task continues; to stop it, run: client cancel \(task)")
             }
         }
         lock.withLock { self.ending = ending }
@@ -279,9 +281,11 @@ final class Interrupts: @unchecked Sendable {
     private func leaveCanceled(_ signal: Int32, _ prospect: EndProspect) -> Never {
         let condition =
             prospect == .nobody
-            ? "as soon as the cluster has a majority" : "when its node is back or given up"
+            ? "once the cluster has a quorum" : "when its node returns or is declared lost"
         leave(
-            signal, "the cancel is noted, and the task ends \(condition): client wait \(task)")
+            signal,
+            "the cancellation is recorded, and the task will end \(condition); see: "
+                + "client wait \(task)")
     }
 
     /// Whether a task that has not ended is done with an attempt.
@@ -310,8 +314,8 @@ final class Interrupts: @unchecked Sendable {
         guard let connection else {
             leave(
                 SIGINT,
-                "interrupted before the node has answered; if it took the task, it runs: "
-                    + "client status \(task)")
+                "interrupted before the node responded; the task may have been accepted; "
+                    + "check with: client status \(task)")
         }
         switch meaning {
         case .passOn: Task { [self] in await passOn(connection) }
@@ -325,8 +329,8 @@ final class Interrupts: @unchecked Sendable {
         leave(
             SIGINT,
             isCanceled
-                ? "the task is canceled, and has not ended yet: client wait \(task)"
-                : "the node can't be reached; the task goes on: client status \(task)")
+                ? "the task is canceled but has not stopped yet; see: client wait \(task)"
+                : "the node can't be reached; the task continues; see: client status \(task)")
     }
 
     private func passOn(_ connection: Connection) async {
@@ -334,16 +338,20 @@ final class Interrupts: @unchecked Sendable {
             try await connection.ask(
                 .POST, "\(APIPaths.task(task))/signal", SignalRequest(signal: SIGINT))
         } catch let error as ServerError {
-            Output.error("client: \(error.message); Ctrl-C twice within a second cancels it")
+            Output.error(
+                "client: \(error.message); press Ctrl-C twice within a second to cancel "
+                    + "the task")
         } catch {
             lock.withLock { presses.cutOff = .now }
-            Output.error("client: the node can't be reached; Ctrl-C again leaves the task alone")
+            Output.error(
+                "client: the node can't be reached; press Ctrl-C again to exit without "
+                    + "stopping the task")
         }
     }
 
     private func cancel(_ connection: Connection) async {
         do {
-            Output.error("client: canceling the task; Ctrl-C again does not wait for its end")
+            Output.error("client: canceling the task; press Ctrl-C again to exit without waiting")
             try await cancelTask(connection, within: Connection.answerWait)
             beginWatch(SIGINT, after: nil, connection)
         } catch let error as ServerError {

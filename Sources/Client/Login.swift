@@ -53,12 +53,13 @@ struct LoginBook {
         guard stat(file, &attributes) == 0 else { return [:] }
         guard attributes.st_mode & 0o077 == 0 else {
             throw InvalidInput(
-                "\(file): others can read it, and it holds tokens; run: chmod 600 \(file)")
+                "\(file): contains tokens but is accessible to other users; run: chmod 600 "
+                    + "\(file)")
         }
         guard let data = FileManager.default.contents(atPath: file),
             let logins = try? JSONDecoder().decode([String: Login].self, from: data)
         else {
-            throw InvalidInput("\(file): damaged, or unreadable; move it away, and log in again")
+            throw InvalidInput("\(file): damaged or unreadable; move it away and log in again")
         }
         return logins
     }
@@ -87,6 +88,6 @@ struct LoginBook {
     }
 
     private static func failure(_ file: String) -> InvalidInput {
-        InvalidInput("\(file): can't be written (\(String(cString: strerror(errno))))")
+        InvalidInput("cannot write \(file): \(String(cString: strerror(errno)))")
     }
 }

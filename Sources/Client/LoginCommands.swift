@@ -38,12 +38,12 @@ struct LoginCommand: AsyncParsableCommand {
 
     func validate() throws {
         guard fingerprint == nil || ca == nil else {
-            throw ValidationError("give --fingerprint or --ca, not both")
+            throw ValidationError("use either --fingerprint or --ca, not both")
         }
         if let fingerprint, CertificateFingerprint(fingerprint) == nil {
             throw ValidationError(
-                "--fingerprint \(fingerprint): write sha256: and 64 hexadecimal digits, as the "
-                    + "daemon prints it")
+                "--fingerprint \(fingerprint): expected sha256: and 64 hexadecimal digits, "
+                    + "as printed by the daemon")
         }
     }
 
@@ -72,8 +72,8 @@ struct LoginCommand: AsyncParsableCommand {
         } catch let error as Unreachable where error.isDistrusted && isPinned {
             // It was the right one a moment ago.
             throw ClientFailure(
-                "login \(connection.name): its certificate is signed by an authority, or no longer "
-                    + "valid; trust the authority: --ca FILE, or --ca system")
+                "login \(connection.name): the node's certificate is signed by a CA, or is "
+                    + "no longer valid; to trust the CA, use --ca FILE or --ca system")
         }
     }
 
@@ -83,20 +83,20 @@ struct LoginCommand: AsyncParsableCommand {
         if let fingerprint {
             guard CertificateFingerprint(fingerprint) == found else {
                 throw ClientFailure(
-                    "login \(node): the certificate there is \(found), and not the one that was "
-                        + "named; somebody may be in between: compare with what the daemon prints "
-                        + "when it starts")
+                    "login \(node): the node's certificate is \(found), which does not match "
+                        + "--fingerprint; the connection may be intercepted; check the fingerprint "
+                        + "that the daemon prints at startup")
             }
             return der
         }
         guard
             LoginCommand.confirm(
-                "The node at \(node) shows the certificate\n    \(found)\nIs that what its daemon "
-                    + "printed when it started?")
+                "The node at \(node) has the certificate fingerprint\n    \(found)\nDoes "
+                    + "it match the one that the daemon printed at startup?")
         else {
             throw ClientFailure(
-                "login \(node): its certificate was not confirmed; compare it at a terminal, or name "
-                    + "it with --fingerprint \(found)")
+                "login \(node): the certificate was not confirmed; confirm it at a "
+                    + "terminal, or check it and pass --fingerprint \(found)")
         }
         return der
     }

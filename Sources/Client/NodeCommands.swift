@@ -122,7 +122,7 @@ extension NodesCommand {
     fileprivate static func path(of node: String, _ verb: String) throws -> String {
         guard let escaped = node.addingPercentEncoding(withAllowedCharacters: .alphanumerics),
             !escaped.isEmpty
-        else { throw InvalidInput("nodes \(verb): the node's name is missing") }
+        else { throw InvalidInput("nodes \(verb): specify a node name or ID") }
         return "\(APIPaths.nodes)/\(escaped)/\(verb)"
     }
 }

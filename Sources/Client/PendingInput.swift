@@ -62,7 +62,9 @@ struct PendingInput {
     mutating func taskEnded(at now: ContinuousClock.Instant) {
         defer { lastSign = nil }
         guard let lastSign, !isTyped, now - lastSign >= PendingInput.absenceMax else { return }
-        lose("the task's node was out of reach, and the task may have ended without all its input")
+        lose(
+            "the task's node was unreachable, so the task may not have received all of "
+                + "its input")
     }
 
     /// No more input arrives, for this reason; the first one counts.

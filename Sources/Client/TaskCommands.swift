@@ -215,7 +215,7 @@ struct LogsCommand: AsyncParsableCommand {
         var parameters: [String] = []
         if let tail, tail != "all" {
             guard let count = UInt32(tail) else {
-                throw ClientFailure("--tail \(tail): write a count of lines, or all")
+                throw ClientFailure("--tail \(tail): expected a number of lines, or all")
             }
             parameters.append("tail=\(count)")
         }

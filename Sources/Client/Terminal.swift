@@ -20,8 +20,8 @@ final class Terminal: @unchecked Sendable {
         let isHere = tcgetattr(0, &settings) == 0
         guard isHere || !isRead else {
             throw ClientFailure(
-                "\(command): -t with -i needs a terminal here, and the input is none; take it "
-                    + "without -t", code: 125)
+                "\(command): -t with -i requires standard input to be a terminal; omit -t",
+                code: 125)
         }
         before = settings
         self.isRead = isRead && isHere

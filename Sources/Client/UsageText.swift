@@ -5,8 +5,8 @@ import Foundation
 enum UsageText {
     /// One line about a task that has ended.
     static func line(_ usage: UsageView) -> String {
-        let peak = usage.memoryPeak > 0 ? ", \(bytes(usage.memoryPeak)) of memory at most" : ""
-        return "used \(seconds(usage.cpuSeconds)) of processor time\(peak), read "
+        let peak = usage.memoryPeak > 0 ? ", \(bytes(usage.memoryPeak)) of peak memory" : ""
+        return "used \(seconds(usage.cpuSeconds)) of CPU time\(peak), read "
             + "\(bytes(usage.read)), wrote \(bytes(usage.written))"
     }
 

@@ -14,7 +14,7 @@ struct WriteFailure: Error, Equatable {
 
     /// The stream and the cause.
     var message: String {
-        guard !isClosedPipe else { return "nobody reads the output any more" }
+        guard !isClosedPipe else { return "the output pipe was closed" }
         let stream = descriptor == 2 ? "standard error" : "standard output"
         return "can't write to \(stream): \(String(cString: strerror(code)))"
     }

@@ -34,7 +34,7 @@ package struct ExecRequest: Codable, Hashable, Sendable {
     /// - Throws: `InvalidInput` naming the field and what it takes.
     package func program() throws(InvalidInput) -> CallProgram {
         guard let first = command.first, !first.isEmpty else {
-            throw InvalidInput(field: "command", "give a program to run")
+            throw InvalidInput(field: "command", "specify a program to run")
         }
         var program = CallProgram(command: command)
         program.environment = environment ?? []
@@ -48,10 +48,11 @@ package struct ExecRequest: Codable, Hashable, Sendable {
             program.workingDirectory = workdir
         }
         if let user {
-            guard SpecView.isUser(user) else {
-                throw InvalidInput(field: "user", "\(user) is not USER[:GROUP], names or numbers")
+            do {
+                program.user = try OptionType.user.read(user)
+            } catch {
+                throw InvalidInput(field: "user", error.cause)
             }
-            program.user = user
         }
         program.hasInput = stdin ?? false
         program.terminal = terminal.map { TerminalSize(rows: $0.rows, columns: $0.columns) }

@@ -20,20 +20,13 @@ package struct UnknownFields: DecodableWithConfiguration, Sendable {
     /// The fields, with the path to them, sorted.
     package var names: [String]
 
-    private struct AnyKey: CodingKey {
-        var stringValue: String
-        var intValue: Int? { nil }
-        init(stringValue: String) { self.stringValue = stringValue }
-        init?(intValue: Int) { nil }
-    }
-
     /// Looks at the fields of a body; never fails on what it does not know.
     package init(from decoder: any Decoder, configuration body: any KnownFields.Type) throws {
-        let fields = try decoder.container(keyedBy: AnyKey.self)
+        let fields = try decoder.container(keyedBy: JSONKey.self)
         let known = body.fieldNames
         names = fields.allKeys.map(\.stringValue).filter { !known.contains($0) }
         for (name, part) in body.parts {
-            let key = AnyKey(stringValue: name)
+            let key = JSONKey(name)
             guard fields.contains(key), try !fields.decodeNil(forKey: key) else { continue }
             let below = try fields.decode(UnknownFields.self, forKey: key, configuration: part)
             names += below.names.map { "\(name).\($0)" }

@@ -21,7 +21,7 @@ extension Quantities {
         else {
             let isEndless = ["unlimited", "infinite"].contains(word.lowercased())
             throw InvalidInput(
-                "\(text) is no duration; write 10s, 5m, 1h30m or [DAYS-]HH:MM:SS"
+                "\(text) is not a valid duration; use 10s, 5m, 1h30m or [DAYS-]HH:MM:SS"
                     + (isEndless ? ", or omit the option to get its default" : ""))
         }
         return total

@@ -32,7 +32,7 @@ extension Quantities {
         }
         guard times.count == 1 else {
             throw InvalidInput(
-                "\(text) occurs twice in the local time zone; write "
+                "\(text) occurs twice in the local time zone; use "
                     + times.map { zone.text($0) }.joined(separator: " or "))
         }
         return first
@@ -40,7 +40,7 @@ extension Quantities {
 
     private static func noTime(_ text: String) -> InvalidInput {
         InvalidInput(
-            "\(text) is no time; write 10m (before now), 2026-11-24T10:00:00 with an optional Z or "
-                + "+01:00, or seconds since 1970")
+            "\(text) is not a valid time; use a duration ago (10m), "
+                + "2026-11-24T10:00:00 with an optional Z or +01:00, or seconds since 1970")
     }
 }

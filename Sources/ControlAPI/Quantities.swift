@@ -23,7 +23,7 @@ package enum Quantities {
         }
         guard let number = Double(trimmed(digits)), number >= 0, number * Double(factor) < 1e18
         else {
-            throw InvalidInput("\(text) is no size; write 512M, 2Gi or a count of bytes")
+            throw InvalidInput("\(text) is not a valid size; use 512M, 2Gi or a number of bytes")
         }
         return UInt64(number * Double(factor))
     }
@@ -33,7 +33,7 @@ package enum Quantities {
         let word = trimmed(text)
         let isMillis = word.hasSuffix("m")
         guard let number = Double(word.dropLast(isMillis ? 1 : 0)), number.isFinite else {
-            throw InvalidInput("\(text) is not a number of cores; write 2, 0.5 or 500m")
+            throw InvalidInput("\(text) is not a number of cores; use 2, 0.5 or 500m")
         }
         return isMillis ? number / 1_000 : number
     }
@@ -54,12 +54,12 @@ package enum Quantities {
         else {
             throw InvalidInput(
                 field: "volumes",
-                "\(text): write HOST:CONTAINER[:ro] with absolute paths, "
-                    + "such as /data:/mnt:ro")
+                "\(text): expected HOST:CONTAINER[:ro] with absolute paths, such as "
+                    + "/data:/mnt:ro")
         }
         guard !parts[0].fields(separatedBy: "/").contains("..") else {
             throw InvalidInput(
-                field: "volumes", "\(text): the host's path must not contain ..")
+                field: "volumes", "\(text): the host path must not contain '..'")
         }
         return VolumeMount(source: parts[0], target: parts[1], isReadOnly: isReadOnly)
     }
@@ -77,7 +77,7 @@ package enum Quantities {
             else {
                 throw InvalidInput(
                     field: "restart",
-                    "\(text) is no policy; write never, on-node-loss, always or "
+                    "\(text) is not a valid restart policy; use never, on-node-loss, always or "
                         + "on-failure[:N] with N from 1 to \(restartsMax)")
             }
             return .onFailure(restartsMax: count)
@@ -89,7 +89,7 @@ package enum Quantities {
         if text == "majority" { return nil }
         guard let count = UInt32(text), count >= 1 else {
             throw InvalidInput(
-                field: "ack", "\(text) is neither a number from 1 on nor majority")
+                field: "ack", "\(text) is not valid; use a number of 1 or more, or majority")
         }
         return count
     }
@@ -102,6 +102,20 @@ package enum Quantities {
         case .onFailure(let restartsMax): restartsMax.map { "on-failure:\($0)" } ?? "on-failure"
         case .always: "always"
         }
+    }
+
+    /// A size in the largest unit that leaves a whole number.
+    static func text(bytes: UInt64) -> String {
+        for (unit, factor) in [("G", 1 << 30), ("M", 1 << 20), ("K", 1 << 10)] as [(String, UInt64)]
+        where bytes > 0 && bytes.isMultiple(of: factor) {
+            return "\(bytes / factor)\(unit)"
+        }
+        return "\(bytes)"
+    }
+
+    /// A number, without a fraction if it is whole.
+    static func text(number: Double) -> String {
+        number == number.rounded() ? "\(Int(number))" : "\(number)"
     }
 
     /// A point in time as RFC 3339 with milliseconds, in UTC.

@@ -1,5 +1,3 @@
-import Model
-
 /// Which tasks somebody means, by what people call them.
 package struct TaskChoice: Hashable, Sendable {
     /// Any of these names; with none, any task.
@@ -43,33 +41,5 @@ package struct TaskChoice: Hashable, Sendable {
     static func isLabel(_ text: String) -> Bool {
         text.utf8.count <= labelSizeBytesMax && text.isAssignment
             && !text.unicodeScalars.contains { $0.value < 0x20 || $0.value == 0x7F }
-    }
-}
-
-extension SpecView {
-    /// Reads what people call the task.
-    func readNames(into spec: inout TaskSpec) throws(InvalidInput) {
-        if let name {
-            guard TaskChoice.isName(name) else {
-                throw InvalidInput(
-                    field: "name",
-                    "\(name) is none; take 1 to \(TaskChoice.nameSizeBytesMax) letters, digits, "
-                        + "_, . and -, a letter or digit first")
-            }
-            spec.name = name
-        }
-        let labels = labels ?? []
-        for label in labels where !TaskChoice.isLabel(label) {
-            throw InvalidInput(
-                field: "labels",
-                "\(label) is not KEY=VALUE of \(TaskChoice.labelSizeBytesMax) bytes at most")
-        }
-        guard labels.count <= TaskChoice.labelCountMax else {
-            throw InvalidInput(field: "labels", "more than \(TaskChoice.labelCountMax) of them")
-        }
-        guard Set(labels.map { $0.keyAndValue?.key }).count == labels.count else {
-            throw InvalidInput(field: "labels", "one key has two values")
-        }
-        spec.labels = labels
     }
 }

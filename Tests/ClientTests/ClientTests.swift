@@ -100,17 +100,20 @@ import Testing
 
     @Test func `a value is taken over as it is here, or refused`() throws {
         let here = ["U": Array("ü=1".utf8), "E": [], "BAD": [0x61, 0xE9]]
-        let settings = try Settings.taken(from: ["A=b=c", "U", "E", "NONE"]) { here[$0] }
+        let settings = try EnvironmentVariables.taken(from: ["A=b=c", "U", "E", "NONE"]) {
+            here[$0]
+        }
         #expect(settings == ["A=b=c", "U=ü=1", "E="])
         let error = #expect(throws: InvalidInput.self) {
-            try Settings.taken(from: ["BAD"]) { here[$0] }
+            try EnvironmentVariables.taken(from: ["BAD"]) { here[$0] }
         }
         #expect(error?.cause.contains("BAD") == true)
     }
 
     @Test func `a file of settings is read as docker does it`() throws {
         let text = "\u{FEFF}A=1\r\n\n  # no\n\t B= b # c \nHOME\nNONE\n#C=1\nD=\nE=x=y"
-        let settings = try Settings.lines(TextFile(bytes: Array(text.utf8)), of: "f") { name in
+        let settings = try EnvironmentVariables.lines(TextFile(bytes: Array(text.utf8)), of: "f") {
+            name in
             name == "HOME" ? Array("/h".utf8) : nil
         }
         #expect(settings == ["A=1", "B= b # c ", "HOME=/h", "D=", "E=x=y"])
@@ -133,7 +136,7 @@ import Testing
     ])
     func `what is wrong in a file of settings is named with its line`(row: BadFile) {
         let error = #expect(throws: InvalidInput.self) {
-            try Settings.lines(TextFile(bytes: row.bytes), of: "f") { _ in [0xE9] }
+            try EnvironmentVariables.lines(TextFile(bytes: row.bytes), of: "f") { _ in [0xE9] }
         }
         #expect(error?.cause.hasPrefix(row.words) == true, "\(error as Any)")
     }

@@ -3,15 +3,15 @@ import Foundation
 import Glibc
 import Secrets
 
-/// Settings of programs as command lines give them.
-enum Settings {
+/// Reads environment variables from `--env` and `--env-file`.
+enum EnvironmentVariables {
     /// `KEY=VALUE` as it is, `KEY` with the value that it has here, if it has one.
     ///
     /// `own` looks for values here.
     ///
     /// - Throws: `InvalidInput` when a value from here can't be passed on.
     static func taken(
-        from words: [String], own: (String) -> [UInt8]? = Settings.own
+        from words: [String], own: (String) -> [UInt8]? = EnvironmentVariables.own
     ) throws(InvalidInput) -> [String] {
         var settings: [String] = []
         for word in words {
@@ -21,7 +21,7 @@ enum Settings {
                 guard let text = String(validating: value, as: UTF8.self) else {
                     throw InvalidInput(
                         field: "environment",
-                        "the value that \(word) has here \(GivenText.refusal)")
+                        "the local value of \(word) \(GivenText.refusal)")
                 }
                 settings.append("\(word)=\(text)")
             }
@@ -46,7 +46,7 @@ enum Settings {
     ///
     /// Empty lines and those that begin with `#` say nothing. `own` looks for values here.
     static func lines(
-        _ file: TextFile, of path: String, own: (String) -> [UInt8]? = Settings.own
+        _ file: TextFile, of path: String, own: (String) -> [UInt8]? = EnvironmentVariables.own
     ) throws(InvalidInput) -> [String] {
         var settings: [String] = []
         for line in file.lines where !line.isBlankOrComment {
@@ -72,7 +72,7 @@ enum Settings {
         let key = text.keyAndValue?.key
         let name = key ?? TextFile.trimmed(text)
         guard !name.isEmpty, !name.unicodeScalars.contains(where: \.properties.isWhitespace) else {
-            throw InvalidInput("'\(name)' is no variable's name; write KEY=VALUE or KEY")
+            throw InvalidInput("'\(name)' is not a valid variable name; use KEY=VALUE or KEY")
         }
         return try taken(from: [key == nil ? name : text], own: own)
     }

@@ -1,0 +1,54 @@
+import ControlAPI
+import NIOHTTP1
+
+/// A submission that is repeated until a node has answered; the ID makes repetition harmless.
+struct Submission {
+    let connection: Connection
+    let request: SubmitRequest
+    /// How long an answer may stay away once one was missed: a daemon that is started anew is back
+    /// by then, and knows whether it has the task.
+    var absenceMax = Attachment.absenceMax
+
+    /// Submits, over restarts of the node.
+    ///
+    /// - Throws: What the node, or the way to it, has against the task. Where the cluster may have it
+    ///   all the same, the message says how to find out: whoever submits it anew has it run twice.
+    func submit() async throws -> SubmitReply {
+        // When an answer was missed for the first time: since then the task may be taken in.
+        var missed: ContinuousClock.Instant?
+        do {
+            return try await reporting(code: 125) { try await submit(&missed) }
+        } catch let failure as ClientFailure where missed != nil {
+            throw ClientFailure(
+                "\(failure.message). The task may have been accepted; check with: \(look)",
+                code: failure.code)
+        }
+    }
+
+    /// With what people find out what has become of the task.
+    private var look: String { request.id.map { "client status \($0)" } ?? "client list" }
+
+    private func submit(_ missed: inout ContinuousClock.Instant?) async throws -> SubmitReply {
+        var isTold = false
+        while true {
+            do {
+                return try await connection.ask(
+                    .POST, APIPaths.tasks, request, as: SubmitReply.self)
+            } catch let error where Connection.isAway(error) {
+                // Where nobody has listened so far, nobody has the task.
+                if missed == nil, (error as? Unreachable)?.isRefused == true { throw error }
+                let first = missed ?? .now
+                missed = first
+                let absence = ContinuousClock.now - first
+                guard absence < absenceMax else { throw error }
+                if absence > Attachment.absenceSilent, !isTold {
+                    isTold = true
+                    Output.error(
+                        "client: the node at \(connection.name) has not confirmed the submission; "
+                            + "retrying; check with: \(look)")
+                }
+            }
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+}

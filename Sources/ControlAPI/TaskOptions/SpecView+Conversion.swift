@@ -1,0 +1,100 @@
+package import Model
+
+extension SpecView {
+    /// Shows a spec, including the defaults that apply to it.
+    ///
+    /// `spec()` restores the same spec, except for the digest that its image name was resolved to.
+    package init(_ spec: TaskSpec) {
+        self.init(command: spec.command)
+        for option in TaskOption.all { option.show(spec, &self) }
+    }
+
+    /// Validates the view and converts it to a spec.
+    ///
+    /// - Throws: `InvalidInput` with the field and the values that it accepts.
+    package func spec() throws(InvalidInput) -> TaskSpec {
+        guard command.first?.isEmpty == false || command.isEmpty && image != nil else {
+            throw InvalidInput(field: "command", "specify a program to run")
+        }
+        var spec = TaskSpec(command: command)
+        let view = withoutDefaultLimits()
+        for option in TaskOption.all { try option.read(view, &spec) }
+        try checkCombinations(in: spec)
+        spec.unnamedLimits = []
+        if view.cpus == nil { spec.unnamedLimits.insert(.cpu) }
+        if view.memory == nil { spec.unnamedLimits.insert(.memory) }
+        if view.pids == nil { spec.unnamedLimits.insert(.pids) }
+        if spec.options.hasInput { spec.restart = .never }
+        return spec
+    }
+
+    /// Removes the limits that `unnamedLimits` lists and that still have their default.
+    ///
+    /// A view that was read from the API and then edited still lists the limit: the edit counts.
+    private func withoutDefaultLimits() -> SpecView {
+        let listed = unnamedLimits ?? []
+        let defaults = Resources.defaultRequest
+        var view = self
+        if listed.contains("cpus"), cpus == Double(defaults.cpuMillis) / 1_000 { view.cpus = nil }
+        if listed.contains("memory"), memory == defaults.memoryBytes { view.memory = nil }
+        if listed.contains("pids"), pids == UnnamedLimits.pidsLimit { view.pids = nil }
+        return view
+    }
+
+    /// Checks the rules that involve more than one option.
+    private func checkCombinations(in spec: TaskSpec) throws(InvalidInput) {
+        if image != nil, rootfs != nil {
+            throw InvalidInput(field: "image", "use either an image or a rootfs, not both")
+        }
+        if container.entrypoint != nil, image == nil {
+            throw InvalidInput(
+                field: "entrypoint", "requires an image; without one, specify the command instead")
+        }
+        if spec.options.hasUserNamespace, spec.options.network != .none {
+            throw InvalidInput(
+                field: "userns",
+                "a private user namespace cannot be combined with the host network; omit one of them"
+            )
+        }
+        if spec.options.hasInput, ![nil, "never"].contains(restart) {
+            throw InvalidInput(
+                field: "stdin",
+                "a task that reads standard input cannot be restarted; omit the restart policy, or "
+                    + "use never")
+        }
+    }
+}
+
+extension SpecView: Codable {
+    private static let commandKey = JSONKey("command")
+
+    /// Reads the command and every option that is present.
+    package init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: JSONKey.self)
+        self.init(command: try fields.decode([String].self, forKey: SpecView.commandKey))
+        for option in TaskOption.all { try option.decode(fields, &self) }
+    }
+
+    /// Writes the command and every option that is present.
+    package func encode(to encoder: any Encoder) throws {
+        var fields = encoder.container(keyedBy: JSONKey.self)
+        try fields.encode(command, forKey: SpecView.commandKey)
+        for option in TaskOption.all { try option.encode(self, &fields) }
+    }
+
+    /// All JSON keys.
+    package static let fieldNames = Set([commandKey.stringValue] + TaskOption.all.map(\.key))
+}
+
+extension UnnamedLimits {
+    /// The JSON key of each limit.
+    static let names: [(name: String, value: UnnamedLimits)] = [
+        ("cpus", .cpu), ("memory", .memory), ("pids", .pids),
+    ]
+
+    /// The JSON keys of the limits in the set; `nil` when it is empty.
+    package var fields: [String]? {
+        let fields = UnnamedLimits.names.filter { contains($0.value) }.map(\.name)
+        return fields.isEmpty ? nil : fields
+    }
+}

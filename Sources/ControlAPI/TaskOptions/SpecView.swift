@@ -1,0 +1,247 @@
+import Model
+
+/// A task's specification as the API takes and shows it; absent fields take their defaults.
+///
+/// Each property but `command` and `container` has a row in `options`.
+package struct SpecView: Hashable, Sendable {
+    /// The program and its arguments.
+    package var command: [String]
+    /// The task's name, which need not be unique.
+    package var name: String?
+    /// `KEY=VALUE` labels for selecting the task.
+    package var labels: [String]?
+    /// Whether standard input is attached through `/attach`.
+    package var stdin: Bool?
+    /// The size of the task's terminal, if it has one.
+    package var terminal: TerminalView?
+    /// Cores, such as `0.5`.
+    package var cpus: Double?
+    /// Bytes of memory.
+    package var memory: UInt64?
+    /// The limit on processes and threads.
+    package var pids: UInt32?
+    /// Those of `cpus`, `memory` and `pids` that show a default, because the user set no value.
+    package var unnamedLimits: [String]?
+    /// The name of an image of the cluster.
+    package var image: String?
+    /// A directory on the node to use as the root file system.
+    package var rootfs: String?
+    /// `KEY=VALUE` variables; only the keys when a task is shown.
+    package var environment: [String]?
+    /// The working directory.
+    package var workdir: String?
+    /// `HOST:CONTAINER[:ro]`.
+    package var volumes: [String]?
+    /// `never`, `on-node-loss`, `on-failure[:N]` or `always`.
+    package var restart: String?
+    /// The limit on attempts, however they end.
+    package var maxAttempts: UInt32?
+    /// `rerun` or `wait`.
+    package var onPartition: String?
+    /// Seconds for which the finished task is kept.
+    package var retainSeconds: Double?
+    /// Seconds for which an attempt may run.
+    package var timeoutSeconds: Double?
+    /// Seconds between the stop signal and SIGKILL.
+    package var graceSeconds: Double?
+    /// Labels that a node must have.
+    package var constraints: [String]?
+    /// The container's options; in JSON their keys are beside the others.
+    package var container = ContainerView()
+
+    /// Makes the view of a task that runs `command` with defaults.
+    package init(command: [String]) {
+        self.command = command
+    }
+
+    static let options: [TaskOption] = [
+        TaskOption(
+            "name", .init("name", value: "name"), view: \.name, spec: \.name, type: .taskName,
+            help: "Name of the task. Names need not be unique."),
+        TaskOption(
+            "labels", .init("label", short: "l", value: "key=value"),
+            view: \.labels, spec: \.labels, type: .labels,
+            help: "Add a KEY=VALUE label for selecting the task later."),
+        TaskOption(
+            "stdin", .init("stdin", short: "i"), view: \.stdin, spec: \.options.hasInput,
+            type: .flag,
+            help: "Attach standard input. Disables restarts.",
+            apiHelp: "Accept standard input through /v1/tasks/{id}/attach. Disables restarts."),
+        TaskOption(
+            "terminal", .init("tty", short: "t"),
+            view: \.terminal, spec: \.options.terminal, type: .terminal,
+            help: "Allocate a terminal. Use with -i for an interactive session.",
+            apiHelp: "Allocate a terminal of this size (default: no terminal)."),
+        TaskOption(
+            "cpus", .init("cpus", value: "cores"),
+            view: \.cpus, spec: \.resources.cpuMillis, type: .cores,
+            help: "Reserve and limit CPU cores (default: reserve 0.1 core, with no limit)."),
+        TaskOption(
+            "memory", .init("memory", value: "size"),
+            view: \.memory, spec: \.resources.memoryBytes, type: .size(atLeast: 4 << 20),
+            help: "Reserve and limit memory (default: reserve 64 MiB, and share the node's "
+                + "unreserved memory)."),
+        TaskOption(
+            "pids", .init("pids", value: "count"),
+            view: \.pids, spec: \.effectivePids, type: .count(in: 4...4_194_304),
+            help: "Limit processes and threads (default: 4096)."),
+        TaskOption(
+            "unnamed_limits", nil, view: \.unnamedLimits, spec: \.unnamedLimits,
+            type: .unnamedLimits,
+            help: "Limits that show a default because the user set no value. In a request, a "
+                + "listed limit that still has its default counts as absent."),
+        TaskOption(
+            "image", .init("image", value: "image"), view: \.image, spec: \.rootfs, type: .image,
+            help: "Image to run in: NAME, NAME:TAG or NAME@DIGEST (default: none; the task sees "
+                + "the node's /usr, read-only). See 'client image'.",
+            apiHelp: "Image to run in: NAME, NAME:TAG or NAME@DIGEST. It must be in the cluster; "
+                + "a submission does not pull it."),
+        TaskOption(
+            "rootfs", .init("rootfs", value: "path"), view: \.rootfs, spec: \.rootfs,
+            type: .directory,
+            help: "Use a directory on the node as the root file system. It must be under a path "
+                + "that the node allows with --allow-volume."),
+        TaskOption(
+            "environment", .init("env", short: "e", value: "key[=value]"),
+            view: \.environment, spec: \.environment, type: .list(of: .assignment(of: "KEY")),
+            help: "Set an environment variable. KEY alone copies its local value.",
+            apiHelp: "Environment variables, each as KEY=VALUE."),
+        TaskOption(
+            "workdir", .init("workdir", short: "w", value: "path"),
+            view: \.workdir, spec: \.workingDirectory, type: .absolutePath,
+            help: "Working directory in the container (default: the image's, or /)."),
+        TaskOption(
+            "volumes", .init("volume", short: "v", value: "mount"),
+            view: \.volumes, spec: \.volumes, type: .list(of: .volume),
+            help: "Mount a directory of the node: HOST:CONTAINER[:ro]. HOST must be under a path "
+                + "that the node allows with --allow-volume."),
+        TaskOption(
+            "restart", .init("restart", value: "policy"),
+            view: \.restart, spec: \.restart, type: .restartPolicy,
+            help: "Restart policy: never, on-node-loss, on-failure[:N] (at most N restarts) or "
+                + "always (until canceled). Every policy except never reruns the task if its node "
+                + "is lost (default: on-node-loss)."),
+        TaskOption(
+            "max_attempts", .init("max-attempts", value: "count"),
+            view: \.maxAttempts, spec: \.attemptsMax,
+            type: .count(in: 1...Quantities.restartsMax).documenting("minimum", 1),
+            help: "Limit the total number of attempts, however they end (default: no limit)."),
+        TaskOption(
+            "on_partition", .init("on-partition", value: "policy"),
+            view: \.onPartition, spec: \.onPartition,
+            type: .choice([("rerun", .rerun), ("wait", .wait)]),
+            help: "Action when the task's node is cut off from the cluster: rerun stops the task "
+                + "and runs it elsewhere; wait keeps it running, and starts no other attempt until "
+                + "the node returns or is forgotten (default: rerun)."),
+        TaskOption(
+            "retain_seconds", .init("retain", value: "duration"),
+            view: \.retainSeconds, spec: \.retention,
+            type: .duration(in: 0...Quantities.retainSecondsMax, "0 to 10 years")
+                .documenting("minimum", 0),
+            help: "Keep the task and its result for this long after it finishes (default: 1 hour, "
+                + "or the value of 'daemon start --retain')."),
+        TaskOption(
+            "timeout_seconds", .init("timeout", value: "duration"),
+            view: \.timeoutSeconds, spec: \.timeout,
+            type: .duration(in: 0.001..<1e9, "1 millisecond to 30 years"),
+            help: "Stop and fail an attempt that runs longer than this (default: no limit)."),
+        TaskOption(
+            "grace_seconds", .init("grace", value: "duration"),
+            view: \.graceSeconds, spec: \.grace, type: .duration(in: 0...86_400, "0 to 1 day"),
+            help: "Time between the stop signal and SIGKILL (default: 10 seconds)."),
+        TaskOption(
+            "constraints", .init("constraint", value: "label=value"),
+            view: \.constraints, spec: \.constraints, type: .list(of: .assignment(of: "LABEL")),
+            help: "Run only on nodes that have this label: LABEL=VALUE."),
+    ]
+}
+
+// MARK: Types that only these options use
+
+extension TaskSpec {
+    /// Shows the limit that applies, which is not `pidsMax` when the user set none.
+    fileprivate var effectivePids: UInt32 {
+        get { pidsLimit }
+        set { pidsMax = newValue }
+    }
+}
+
+extension OptionType<String, String> {
+    fileprivate static let taskName = text.documenting("maxLength", TaskChoice.nameSizeBytesMax)
+        .requiring(TaskChoice.isName) {
+            "\($0) is not a valid name; use 1 to \(TaskChoice.nameSizeBytesMax) letters, digits, "
+                + "'_', '.' or '-', starting with a letter or digit"
+        }
+
+    fileprivate static let label = text.documenting("maxLength", TaskChoice.labelSizeBytesMax)
+        .requiring(TaskChoice.isLabel) {
+            "\($0) is not KEY=VALUE of at most \(TaskChoice.labelSizeBytesMax) bytes"
+        }
+}
+
+extension OptionType<[String], [String]> {
+    fileprivate static let labels = list(of: .label)
+        .documenting("maxItems", TaskChoice.labelCountMax)
+        .requiring(
+            { $0.count <= TaskChoice.labelCountMax },
+            else: { _ in "too many labels; the limit is \(TaskChoice.labelCountMax)" }
+        )
+        .requiring(
+            { Set($0.map { $0.keyAndValue?.key }).count == $0.count },
+            else: { _ in "a label key is used more than once" })
+}
+
+extension OptionType<TerminalView, TerminalSize> {
+    /// The flag asks for 24 rows and 80 columns; a client at a terminal replaces that size with its own.
+    fileprivate static let terminal = Self(
+        schema: [##""$ref": "#/components/schemas/Terminal""##],
+        parse: { _ in TerminalView(rows: 24, columns: 80) }, format: { _ in [[]] },
+        read: { TerminalSize(rows: $0.rows, columns: $0.columns) },
+        show: { TerminalView(rows: $0.rows, columns: $0.columns) })
+}
+
+extension OptionType<Double, UInt32> {
+    /// Cores in JSON, and thousandths of a core in a spec.
+    fileprivate static let cores = Self(
+        schema: [#""type": "number""#], flagNote: " Takes a number such as 2, 0.5 or 500m.",
+        parse: { (values) throws(InvalidInput) in try Quantities.cpus(values[0]) },
+        format: { [[Quantities.text(number: $0)]] },
+        read: { (cores) throws(InvalidInput) in
+            guard cores >= 0.001, cores <= 4_096 else {
+                throw InvalidInput("\(cores) is out of range; use 0.001 to 4096")
+            }
+            return UInt32((cores * 1_000).rounded())
+        }, show: { Double($0) / 1_000 })
+}
+
+extension OptionType<[String], UnnamedLimits> {
+    fileprivate static let unnamedLimits: Self = OptionType<[String], [UnnamedLimits]>
+        .list(of: .choice(UnnamedLimits.names))
+        .converted(
+            read: { UnnamedLimits($0) },
+            show: { limits in UnnamedLimits.names.map(\.value).filter { limits.contains($0) } })
+}
+
+extension OptionType<String, RootFilesystem> {
+    fileprivate static let image = parsed(
+        { (text) throws(InvalidInput) in
+            guard let name = ImageName(text) else {
+                throw InvalidInput(
+                    "\(text) is not a valid image name; use NAME or NAME:TAG, in lower case")
+            }
+            return .image(name, nil)
+        }, show: { $0.imageName?.description })
+
+    fileprivate static let directory: Self = OptionType<String, String>.absolutePath
+        .converted(read: { .directory($0) }, show: { $0.directoryPath })
+}
+
+extension OptionType<String, VolumeMount> {
+    fileprivate static let volume = parsed(Quantities.volume) {
+        "\($0.source):\($0.target)\($0.isReadOnly ? ":ro" : "")"
+    }
+}
+
+extension OptionType<String, RestartPolicy> {
+    fileprivate static let restartPolicy = parsed(Quantities.restart) { Quantities.text($0) }
+}

@@ -1,0 +1,125 @@
+import Foundation
+import Model
+
+/// One option of a task, described once for the HTTP API and the command line.
+///
+/// From this row follow the JSON encoding of `SpecView`, the keys that a request may have, the
+/// conversion to and from `TaskSpec` with its validation, the schema in the OpenAPI document, the flag
+/// and help of `client run`, and the command line that `client status` prints.
+package struct TaskOption: Sendable {
+    /// All options, in the order in which `client status` prints them.
+    package static let all = SpecView.options + ContainerView.options
+
+    /// A property of `SpecView`, which is `nil` when the option is absent.
+    package typealias Field<JSON> = any WritableKeyPath<SpecView, JSON?> & Sendable
+
+    /// How an option is spelled on the command line.
+    package struct Flag: Sendable {
+        /// The long name, without dashes.
+        package let name: String
+        /// The one-letter name, if there is one.
+        package let short: Character?
+        /// What the help calls the value; `nil` for a switch.
+        package let valueName: String?
+
+        init(_ name: String, short: Character? = nil, value valueName: String? = nil) {
+            (self.name, self.short, self.valueName) = (name, short, valueName)
+        }
+
+        /// The word to print: the short form only for a switch, as in `-i`.
+        var word: String {
+            if valueName == nil, let short { "-\(short)" } else { "--\(name)" }
+        }
+    }
+
+    /// The JSON key.
+    package let key: String
+    /// The flag of `client run`; `nil` for an option that only the API has.
+    package let flag: Flag?
+    /// The text for `client run --help`.
+    package let help: String
+    /// Sets the option from the values of its flag; a switch has none.
+    package let parse: @Sendable ([String], inout SpecView) throws(InvalidInput) -> Void
+    /// The command-line words that set the option as a view has it.
+    package let arguments: @Sendable (SpecView) -> [String]
+
+    private let field: any PartialKeyPath<SpecView> & Sendable
+    private let schemaMembers: [String]
+    private let apiHelp: String
+
+    let decode: @Sendable (KeyedDecodingContainer<JSONKey>, inout SpecView) throws -> Void
+    let encode: @Sendable (SpecView, inout KeyedEncodingContainer<JSONKey>) throws -> Void
+    /// Validates the view's value, if it has one, and stores it in a spec.
+    let read: @Sendable (SpecView, inout TaskSpec) throws(InvalidInput) -> Void
+    /// Copies a spec's value to a view.
+    let show: @Sendable (TaskSpec, inout SpecView) -> Void
+
+    /// Describes an option.
+    ///
+    /// - Parameters:
+    ///   - key: The JSON key.
+    ///   - flag: The flag of `client run`.
+    ///   - field: Where `SpecView` holds the value.
+    ///   - property: Where `TaskSpec` holds the value.
+    ///   - type: How the value is spelled, validated and converted.
+    ///   - help: What the option does, for both `--help` and the OpenAPI document.
+    ///   - apiHelp: Replaces `help` in the OpenAPI document, where the API works differently.
+    init<JSON, Value>(
+        _ key: String, _ flag: Flag?, view field: Field<JSON>,
+        spec property: any WritableKeyPath<TaskSpec, Value> & Sendable,
+        type: OptionType<JSON, Value>, help: String, apiHelp: String? = nil
+    ) {
+        (self.key, self.flag, self.field) = (key, flag, field)
+        self.help = help + type.flagNote
+        self.apiHelp = (apiHelp ?? help) + type.apiNote
+        schemaMembers = type.schema
+        parse = { (values, view) throws(InvalidInput) in
+            view[keyPath: field] = try type.parse(values)
+        }
+        arguments = { view in
+            guard let flag, let value = view[keyPath: field] else { return [] }
+            return type.format(value).flatMap { [flag.word] + $0 }
+        }
+        decode = { $1[keyPath: field] = try $0.decodeIfPresent(JSON.self, forKey: JSONKey(key)) }
+        encode = { try $1.encodeIfPresent($0[keyPath: field], forKey: JSONKey(key)) }
+        read = { (view, spec) throws(InvalidInput) in
+            guard let value = view[keyPath: field] else { return }
+            do throws(InvalidInput) {
+                spec[keyPath: property] = try type.read(value)
+            } catch {
+                throw InvalidInput(field: key, error.cause)
+            }
+        }
+        show = { $1[keyPath: field] = type.show($0[keyPath: property]) }
+    }
+
+    /// Describes an option whose property in `TaskSpec` is optional.
+    init<JSON, Value>(
+        _ key: String, _ flag: Flag?, view field: Field<JSON>,
+        spec property: any WritableKeyPath<TaskSpec, Value?> & Sendable,
+        type: OptionType<JSON, Value>, help: String, apiHelp: String? = nil
+    ) {
+        let optional: OptionType<JSON, Value?> = type.converted(
+            read: { $0 }, show: { $0 })
+        self.init(
+            key, flag, view: field, spec: property, type: optional, help: help, apiHelp: apiHelp)
+    }
+
+    /// The row of a property of `SpecView`; traps if there is none.
+    package static func of(_ field: PartialKeyPath<SpecView>) -> TaskOption {
+        guard let option = all.first(where: { $0.field == field }) else {
+            preconditionFailure("\(field) has no row in TaskOption.all")
+        }
+        return option
+    }
+
+    /// The option as a member of `properties` in a JSON schema.
+    var schemaProperty: String {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .withoutEscapingSlashes
+        // Encoding a string cannot fail.
+        let description = String(decoding: (try? encoder.encode(apiHelp)) ?? Data(), as: UTF8.self)
+        let members = schemaMembers + [#""description": \#(description)"#]
+        return #""\#(key)": {\#(members.joined(separator: ", "))}"#
+    }
+}

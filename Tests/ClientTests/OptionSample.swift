@@ -1,0 +1,148 @@
+import Testing
+
+/// A submission, and every form that it takes.
+struct OptionSample: CustomTestStringConvertible, Sendable {
+    let testDescription: String
+    /// The spec in a request, as JSON.
+    let request: String
+    /// Its encoding on the wire and on disk, in base 64.
+    let wire: String
+    /// The spec as the API shows it, with sorted keys.
+    let shown: String
+    /// What `client status` prints.
+    let line: String
+
+    /// Together these set every option; some options exclude each other.
+    ///
+    /// They were recorded from released code, so never change one. Add a sample for a new option.
+    static let all = [
+        OptionSample(
+            testDescription: "defaults",
+            request: #"""
+                {"command":["true"]}
+                """#,
+            wire: #"""
+                IAEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEH
+                """#,
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"grace_seconds":10,"memory":67108864,\#
+                "network":"none","on_partition":"rerun","pids":4096,"restart":"on-node-loss",\#
+                "unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run true
+                """#),
+        OptionSample(
+            testDescription: "image with every option that it allows",
+            request: #"""
+                {"command":["-x","a b"],"name":"nightly","labels":["team=x","run=7"],\#
+                "environment":["A=1","B="],"workdir":"/tmp","image":"tools:2","cpus":1.5,\#
+                "memory":3221225472,"pids":17,"volumes":["/data:/mnt:ro","/a:/b"],\#
+                "restart":"on-failure:3","max_attempts":4,"on_partition":"wait",\#
+                "retain_seconds":86400,"timeout_seconds":90.5,"grace_seconds":2,\#
+                "constraints":["zone=a"],"user":"1000:5","hostname":"box",\#
+                "entrypoint":["/init"],"stop_signal":"INT","network":"host","tmpfs":["/a",\#
+                "/b:size=8K"],"read_only":true,"cap_add":["net_raw","CHOWN"],\#
+                "cap_drop":["all"],"ulimits":["nofile=5:unlimited"],"shm_size":1048576,\#
+                "disk":5000001,"best_effort":true,"terminal":{"rows":24,"columns":80}}
+                """#,
+            wire: #"""
+                /AEBCAICLXgDYSBiAggCA0E9MQJCPQMFBC90bXAFB9wLgICAgAwGAREHFAIFL2RhdGEEL21udAEC\#
+                L2ECL2IACAICAwkBAQoGgKTDo6IFCwWA0KzzDgwIAQZ6b25lPWENB4CA+JSSpScOAQQUBwYxMDAw\#
+                OjUWBANib3gaAQQcAQEeCgICL2EAAi9igEAgAQEiBQEDQUxMJBcCCUNBUF9DSE9XTgtDQVBfTkVU\#
+                X1JBVyYNAQcF////////////ASgDgIBAKgTBlrECKwEBLgIYUDQHAQUvaW5pdDYJB3Rvb2xzOjIA\#
+                NwgHbmlnaHRseTkOAgZ0ZWFtPXgFcnVuPTc=
+                """#,
+            shown: #"""
+                {"best_effort":true,"cap_add":["CAP_CHOWN","CAP_NET_RAW"],"cap_drop":["ALL"],\#
+                "command":["-x","a b"],"constraints":["zone=a"],"cpus":1.5,"disk":5000001,\#
+                "entrypoint":["/init"],"environment":["A=1","B="],"grace_seconds":2,\#
+                "hostname":"box","image":"tools:2","labels":["team=x","run=7"],\#
+                "max_attempts":4,"memory":3221225472,"name":"nightly","network":"host",\#
+                "on_partition":"wait","pids":17,"read_only":true,"restart":"on-failure:3",\#
+                "retain_seconds":86400,"shm_size":1048576,"stop_signal":"2",\#
+                "terminal":{"columns":80,"rows":24},"timeout_seconds":90.5,"tmpfs":["/a",\#
+                "/b:size=8192"],"ulimits":["nofile=5:unlimited"],"user":"1000:5",\#
+                "volumes":["/data:/mnt:ro","/a:/b"],"workdir":"/tmp"}
+                """#,
+            line: #"""
+                client run --name nightly --label team=x --label run=7 -t --cpus 1.5 --memory \#
+                3G --pids 17 --image tools:2 --env A=1 --env B= --workdir /tmp --volume \#
+                /data:/mnt:ro --volume /a:/b --restart on-failure:3 --max-attempts 4 \#
+                --on-partition wait --retain 86400s --timeout 90.5s --grace 2s --constraint \#
+                zone=a --user 1000:5 --hostname box --entrypoint /init --stop-signal 2 \#
+                --network host --tmpfs /a --tmpfs /b:size=8192 --read-only --cap-drop ALL \#
+                --cap-add CAP_CHOWN --cap-add CAP_NET_RAW --ulimit nofile=5:unlimited \#
+                --shm-size 1M --disk 5000001 --best-effort -- -x 'a b'
+                """#),
+        OptionSample(
+            testDescription: "directory, input and user namespace",
+            request: #"""
+                {"command":["sh"],"name":"shell","rootfs":"/srv/root","memory":67108864,\#
+                "stdin":true,"terminal":{"rows":24,"columns":80},"tmpfs":["/a"],"userns":true,\#
+                "read_only":true}
+                """#,
+            wire: #"""
+                RgEEAQJzaAQKCS9zcnYvcm9vdAUFZICAgCAGAoAECAEACwWAkN/ASh4FAQIvYQAgAQEsAQEuAhhQ\#
+                MAEBNwYFc2hlbGw7AQU=
+                """#,
+            shown: #"""
+                {"command":["sh"],"cpus":0.1,"grace_seconds":10,"memory":67108864,\#
+                "name":"shell","network":"none","on_partition":"rerun","pids":4096,\#
+                "read_only":true,"restart":"never","rootfs":"/srv/root","stdin":true,\#
+                "terminal":{"columns":80,"rows":24},"tmpfs":["/a"],"unnamed_limits":["cpus",\#
+                "pids"],"userns":true}
+                """#,
+            line: #"""
+                client run --name shell -i -t --memory 64M --rootfs /srv/root --tmpfs /a \#
+                --userns --read-only sh
+                """#),
+        OptionSample(
+            testDescription: "defaults spelled out",
+            request: #"""
+                {"command":[],"image":"tools","entrypoint":[""],"labels":[],"read_only":false,\#
+                "network":"none","restart":"on-node-loss","on_partition":"rerun",\#
+                "grace_seconds":10}
+                """#,
+            wire: #"""
+                KwUFZICAgCAGAoAECAEBCwWAkN/ASjQBADYODHRvb2xzOmxhdGVzdAA7AQc=
+                """#,
+            shown: #"""
+                {"command":[],"cpus":0.1,"entrypoint":[],"grace_seconds":10,\#
+                "image":"tools:latest","memory":67108864,"network":"none",\#
+                "on_partition":"rerun","pids":4096,"restart":"on-node-loss",\#
+                "unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --image tools:latest --entrypoint ''
+                """#),
+    ]
+
+    /// The properties of the released OpenAPI schema `Spec`, without their descriptions.
+    static let releasedSchema = #"""
+        {"command":{"type":"array","items":{"type":"string"}},"name":{"type":"string",\#
+        "maxLength":63},"labels":{"type":"array","maxItems":64,\#
+        "items":{"type":"string","maxLength":255}},"environment":{"type":"array",\#
+        "items":{"type":"string"}},"workdir":{"type":"string"},\#
+        "rootfs":{"type":"string"},"cpus":{"type":"number"},\#
+        "memory":{"type":"integer"},"pids":{"type":"integer"},\#
+        "unnamed_limits":{"type":"array","items":{"type":"string","enum":["cpus",\#
+        "memory","pids"]}},"volumes":{"type":"array","items":{"type":"string"}},\#
+        "restart":{"type":"string"},"on_partition":{"type":"string","enum":["rerun",\#
+        "wait"]},"timeout_seconds":{"type":"number"},\#
+        "grace_seconds":{"type":"number"},"constraints":{"type":"array",\#
+        "items":{"type":"string"}},"max_attempts":{"type":"integer","minimum":1},\#
+        "retain_seconds":{"type":"number","minimum":0},"user":{"type":"string"},\#
+        "hostname":{"type":"string","maxLength":64},"stop_signal":{"type":"string"},\#
+        "network":{"type":"string","enum":["none","host"]},"tmpfs":{"type":"array",\#
+        "items":{"type":"string"}},"read_only":{"type":"boolean"},\#
+        "cap_add":{"type":"array","items":{"type":"string"}},\#
+        "cap_drop":{"type":"array","items":{"type":"string"}},\#
+        "ulimits":{"type":"array","items":{"type":"string"}},\#
+        "shm_size":{"type":"integer"},"disk":{"type":"integer"},\#
+        "best_effort":{"type":"boolean"},"stdin":{"type":"boolean"},\#
+        "terminal":{"$ref":"#/components/schemas/Terminal"},"image":{"type":"string"},\#
+        "entrypoint":{"type":"array","items":{"type":"string"}},\#
+        "userns":{"type":"boolean"}}
+        """#
+}

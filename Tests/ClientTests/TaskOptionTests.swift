@@ -1,0 +1,91 @@
+import ArgumentParser
+import ControlAPI
+import Foundation
+import Model
+import Testing
+
+@testable import Client
+
+/// Every task option, through all the forms that follow from its rows.
+@Suite struct TaskOptionTests {
+    private func spec(of sample: OptionSample) throws -> TaskSpec {
+        try JSONDecoder().decode(SpecView.self, from: Data(sample.request.utf8)).spec()
+    }
+
+    @Test(arguments: OptionSample.all)
+    func `the wire format is the recorded one`(sample: OptionSample) throws {
+        let spec = try spec(of: sample)
+        #expect(Data(spec.encoded).base64EncodedString() == sample.wire)
+        #expect(try TaskSpec(decoding: spec.encoded) == spec, "is a row of `fields` missing?")
+    }
+
+    @Test(arguments: OptionSample.all)
+    func `the JSON is the recorded one`(sample: OptionSample) throws {
+        let view = SpecView(try spec(of: sample))
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        #expect(String(decoding: try encoder.encode(view), as: UTF8.self) == sample.shown)
+        #expect(try view.spec() == spec(of: sample))
+    }
+
+    @Test(arguments: OptionSample.all)
+    func `the command line is the recorded one, and submits the same task`(
+        sample: OptionSample
+    ) throws {
+        let spec = try spec(of: sample)
+        let line = RunLine(SpecView(spec))
+        #expect(line.text == sample.line)
+        var again = try RunCommand.parse(Array(line.words.dropFirst(2))).spec().spec()
+        // `-t` takes the size of the terminal in which the tests run.
+        if again.options.terminal != nil { again.options.terminal = spec.options.terminal }
+        #expect(again == spec)
+    }
+
+    @Test func `the OpenAPI schema has every option, and the released ones unchanged`() throws {
+        var node = try JSONSerialization.jsonObject(with: Data(APIDescription.openAPI))
+        for key in ["components", "schemas", "Spec", "properties"] {
+            node = try #require((node as? [String: Any])?[key])
+        }
+        let served = try #require(node as? [String: [String: Any]])
+        #expect(Set(served.keys) == SpecView.fieldNames)
+        let released = try JSONSerialization.jsonObject(
+            with: Data(OptionSample.releasedSchema.utf8))
+        for (key, expected) in try #require(released as? [String: [String: Any]]) {
+            var schema = try #require(served[key], "\(key)")
+            #expect(schema.removeValue(forKey: "description") is String, "\(key)")
+            #expect(
+                try JSONSerialization.data(withJSONObject: schema, options: .sortedKeys)
+                    == JSONSerialization.data(withJSONObject: expected, options: .sortedKeys),
+                "\(key)")
+        }
+    }
+
+    /// With the tests above, this fails for a property that lacks its wire row, API row or flag.
+    @Test func `every property is set by some sample`() throws {
+        let specs = try OptionSample.all.map(spec)
+        let views = specs.map { SpecView($0) }
+        let (plainSpec, plainView) = (TaskSpec(command: []), SpecView(command: []))
+        #expect(unset(in: specs, plainSpec) == ["unknownFields"])
+        #expect(unset(in: specs.map(\.options), plainSpec.options) == [])
+        #expect(unset(in: views, plainView) == [])
+        #expect(unset(in: views.map(\.container), plainView.container) == [])
+    }
+
+    @Test func `no two options share a key or a flag`() {
+        #expect(SpecView.fieldNames.count == TaskOption.all.count + 1)
+        let flags = TaskOption.all.compactMap(\.flag?.name)
+        #expect(Set(flags).count == flags.count)
+    }
+
+    /// The names of the stored properties that have their default in all of `values`.
+    private func unset<Value>(in values: [Value], _ defaults: Value) -> [String] {
+        func properties(_ value: Value) -> [String: String] {
+            let children = Mirror(reflecting: value).children
+            return Dictionary(
+                uniqueKeysWithValues: children.map { ($0.label ?? "", "\($0.value)") })
+        }
+        let all = values.map(properties)
+        return properties(defaults).filter { name, text in all.allSatisfy { $0[name] == text } }
+            .keys.sorted()
+    }
+}
