@@ -74,7 +74,7 @@ struct ClientCommand: AsyncParsableCommand {
         let arguments = UnsafeBufferPointer(
             start: CommandLine.unsafeArgv, count: Int(CommandLine.argc))
         do {
-            try GivenText.check(arguments.compactMap { $0.map { GivenText.bytes(of: $0) } })
+            try UTF8Input.check(arguments.compactMap { $0.map { UTF8Input.bytes(of: $0) } })
         } catch {
             throw ValidationError(error.description)
         }

@@ -91,9 +91,9 @@ import Testing
 @Suite struct GivenTextTests {
     @Test func `a word that is not UTF-8 is named, and never passed on as another`() {
         let good = ["rm", "", "ü €", "a\u{FFFD}"].map { Array($0.utf8) }
-        #expect(throws: Never.self) { try GivenText.check(good) }
+        #expect(throws: Never.self) { try UTF8Input.check(good) }
         let error = #expect(throws: InvalidInput.self) {
-            try GivenText.check(good + [Array("caf".utf8) + [0xE9, 0x01]])
+            try UTF8Input.check(good + [Array("caf".utf8) + [0xE9, 0x01]])
         }
         #expect(error?.cause.hasPrefix("the argument 'caf\\351\\001' is not UTF-8") == true)
     }
@@ -129,10 +129,11 @@ import Testing
     @Test(arguments: [
         BadFile(
             bytes: Array("A=1\n\nB=\u{E9}\n".utf8) + [0xE9], words: "f:4: the line is not UTF-8"),
-        BadFile(bytes: Array("A=1\n=2".utf8), words: "f:2: '' is no variable's name"),
-        BadFile(bytes: Array("export A=1".utf8), words: "f:1: 'export A' is no variable's name"),
+        BadFile(bytes: Array("A=1\n=2".utf8), words: "f:2: '' is not a valid variable name"),
         BadFile(
-            bytes: Array("#\nBAD".utf8), words: "f:2: the value that BAD has here is not UTF-8"),
+            bytes: Array("export A=1".utf8), words: "f:1: 'export A' is not a valid variable name"),
+        BadFile(
+            bytes: Array("#\nBAD".utf8), words: "f:2: the local value of BAD is not UTF-8"),
     ])
     func `what is wrong in a file of settings is named with its line`(row: BadFile) {
         let error = #expect(throws: InvalidInput.self) {
@@ -344,7 +345,7 @@ import Testing
     {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-logins-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: folder) }
-        let book = LoginBook(["XDG_CONFIG_HOME": folder])
+        let book = LoginStore(["XDG_CONFIG_HOME": folder])
         #expect(try book["a:1"] == nil)
         try book.set(Login(token: "t", certificate: Data([1]), authorities: nil), for: "a:1")
         try book.set(Login(token: "u", certificate: nil, authorities: ""), for: "b:2")

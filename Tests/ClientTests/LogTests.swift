@@ -31,7 +31,7 @@ import Testing
     private func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
 
     @Test func `parts of a line are one line, and streams do not tear each other apart`() {
-        var stamps = LineStamps()
+        var stamps = LineTimestamper()
         let first = stamps.take("half ".utf8, isError: false, time: "T1")
         let second = stamps.take("bad\n".utf8, isError: true, time: "T2")
         let third = stamps.take("line\nnext".utf8, isError: false, time: "T3")
@@ -43,10 +43,10 @@ import Testing
     }
 
     @Test func `a line without end is shown in parts`() {
-        var stamps = LineStamps()
-        let long = Array(repeating: UInt8(65), count: LineStamps.lineSizeBytesMax + 10)
+        var stamps = LineTimestamper()
+        let long = Array(repeating: UInt8(65), count: LineTimestamper.lineSizeBytesMax + 10)
         let shown = stamps.take(long, isError: false, time: "T")
-        #expect(shown.count == LineStamps.lineSizeBytesMax + 1)
+        #expect(shown.count == LineTimestamper.lineSizeBytesMax + 1)
         #expect(shown.last == 10)
     }
 }

@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test func `a press of Ctrl-C is passed on, cancels, or leaves the task alone`() {
-        var presses = Interrupts.Presses()
+        var presses = SignalForwarder.Presses()
         let start = ContinuousClock.now
         let meanings = [0, 1_000, 1_999].map { presses.next(at: start + .milliseconds($0)) }
         #expect(meanings == [.passOn, .passOn, .cancel])
@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test func `once the task is canceled, Ctrl-C ends the client`() {
-        var presses = Interrupts.Presses()
+        var presses = SignalForwarder.Presses()
         let start = ContinuousClock.now
         #expect(presses.next(at: start) == .passOn)
         #expect(presses.next(at: start + .milliseconds(1)) == .cancel)
@@ -44,8 +44,8 @@ import Testing
 
     @Test func `a majority that is away for a moment does not end the client`() {
         let start = ContinuousClock.now
-        func ends(_ looks: [(second: Int, prospect: EndProspect)]) -> [Int] {
-            var patience = EndPatience(at: start)
+        func ends(_ looks: [(second: Int, prospect: StopAuthority)]) -> [Int] {
+            var patience = StopDeadline(at: start)
             return looks.filter { patience.isOver($0.prospect, at: start + .seconds($0.second)) }
                 .map(\.second)
         }
@@ -61,7 +61,7 @@ import Testing
         /// The nodes' states; the first one has the task, if any has.
         let nodes: [String]
         var voterCount = 3
-        let prospect: EndProspect
+        let prospect: StopAuthority
         var testDescription: String { "\(state) \(nodes) \(voterCount)" }
     }
 
@@ -85,7 +85,7 @@ import Testing
                 voter: index < row.voterCount, leader: false, running: 0, cpus: 1, memory: 1,
                 load: 0, incarnation: 1, version: "0", labels: [])
         }
-        #expect(EndProspect(of: task, among: nodes) == row.prospect)
+        #expect(StopAuthority(of: task, among: nodes) == row.prospect)
     }
 
     @Test(arguments: [
@@ -97,7 +97,7 @@ import Testing
     ) {
         var task = TaskView(id: "x", state: state, command: ["a"], submitted: "t")
         task.token = token
-        #expect(Interrupts.isAnew(task, after: "1.7") == isAnew)
+        #expect(SignalForwarder.isAnew(task, after: "1.7") == isAnew)
     }
 
     @Test func `a task that may have ended without all its input is said to have`() {

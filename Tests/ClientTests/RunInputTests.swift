@@ -12,7 +12,7 @@ import Testing
         try Data([0x23, 0xE9, 0x0D] + "A=1\rB=1\rPATH \r".utf8).write(to: URL(filePath: base + "a"))
         try "\u{FEFF}B=2\r\nC=\u{301}é".data(using: .utf16LittleEndian)?
             .write(to: URL(filePath: base + "b"))
-        let arguments = try EnvironmentArguments.parse([
+        let arguments = try TaskArguments.parse([
             "-e", "D=\u{301}", "--env-file", base + "a", "--env-file", base + "b",
         ])
         let path = try #require(ProcessInfo.processInfo.environment["PATH"])

@@ -19,7 +19,7 @@ import Testing
         }
         var heard: [UInt8] = []
         while true {
-            let chunk = InputLink.chunk(of: input)
+            let chunk = InputForwarder.chunk(of: input)
             if chunk.isEmpty { break }
             heard += chunk
         }

@@ -22,7 +22,7 @@ import Testing
             if isSecond { return try FakeNode.refusal(404, "not_found") }
             return .whole(200, try FakeNode.text(task("a", "complete")))
         } _: { _, connection in
-            var ends = TaskEnds(of: [task("a", "running"), task("b", "running")], connection)
+            var ends = TaskWaiter(of: [task("a", "running"), task("b", "running")], connection)
             let (first, second) = (try await ends.end(of: "a"), try await ends.end(of: "b"))
             #expect(first.state == "complete")
             #expect(second.exitCode == 3)
@@ -36,7 +36,7 @@ import Testing
                 : .whole(200, try FakeNode.text(task("a", "complete")))
         } _: { _, connection in
             let tasks = [task("a", "running"), task("b", "running"), task("c", "complete")]
-            var ends = TaskEnds(of: tasks, connection)
+            var ends = TaskWaiter(of: tasks, connection)
             let (first, third) = (try await ends.end(of: "a"), try await ends.end(of: "c"))
             #expect([first, third].map(\.state) == ["complete", "complete"])
             await #expect(throws: ServerError.self) { try await ends.end(of: "b") }
@@ -50,6 +50,6 @@ import Testing
         ] as [([Double?], Int)])
     func `others are looked at before they may be dropped`(retained: [Double?], seconds: Int) {
         let tasks = retained.map { task("x", "running", retain: $0) }
-        #expect(TaskEnds.waitSeconds(for: tasks) == seconds)
+        #expect(TaskWaiter.waitSeconds(for: tasks) == seconds)
     }
 }

@@ -198,7 +198,7 @@ import Testing
         "", "soon", "2026-13-01", "2025-02-29", "2026-01-01T25:00:00Z", "2026-01-01T", "1e99",
         "2026-01-01T10", "2026-01-01T10:00:00.Z", "--", "2026-1-1", "10x", "inf", "nan",
     ])
-    func `what is no time is refused`(text: String) {
+    func `what is not a valid time is refused`(text: String) {
         #expect(throws: InvalidInput.self) { try Quantities.time(text, now: now) }
     }
 

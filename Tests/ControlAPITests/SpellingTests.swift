@@ -76,8 +76,9 @@ import Testing
     @Test(arguments: [
         ("2026-03-29T02:30", "does not exist"),
         ("2026-10-25T02:30", "2026-10-25T02:30:00+02:00 or 2026-10-25T02:30:00+01:00"),
-        ("09:00", "is no time"), ("2026-03", "is no time"), ("2026-03-01T09:00+1", "is no time"),
-        ("2026-03-01T09:00 JST", "is no time"),
+        ("09:00", "is not a valid time"), ("2026-03", "is not a valid time"),
+        ("2026-03-01T09:00+1", "is not a valid time"),
+        ("2026-03-01T09:00 JST", "is not a valid time"),
     ])
     func `an ambiguous time is refused`(text: String, words: String) {
         let error = #expect(throws: InvalidInput.self) {

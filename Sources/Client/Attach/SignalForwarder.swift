@@ -5,7 +5,7 @@ import Glibc
 import NIOCore
 import NIOHTTP1
 
-/// What signals mean to a client that stays with a task.
+/// Forwards the signals of `client run` to its task, or cancels the task.
 ///
 /// The first Ctrl-C is passed on to the program, a second within a second cancels the task, and one
 /// more ends the client. Before the cluster has taken the task in, the first one does.
@@ -16,7 +16,7 @@ import NIOHTTP1
 ///
 /// The client ends before the task when neither can be done, and when a canceled task can't end now:
 /// the nodes keep the cancel, and whoever waits for the client must not wait for them.
-final class Interrupts: @unchecked Sendable {
+final class SignalForwarder: @unchecked Sendable {
     private let task: String
     private let runsAgain: Bool
     private let terminal: Terminal?
@@ -151,7 +151,7 @@ final class Interrupts: @unchecked Sendable {
             try? await Task.sleep(for: Attachment.absenceSilent)
             guard lock.withLock({ self.connection == nil }) else { return }
             tellDelay()
-            try? await Task.sleep(for: Interrupts.absenceMax)
+            try? await Task.sleep(for: SignalForwarder.absenceMax)
             guard lock.withLock({ self.connection == nil }) else { return }
             leave(
                 signal,
@@ -196,7 +196,7 @@ final class Interrupts: @unchecked Sendable {
                 return try await endTask(signal, connection)
             } catch let error where Connection.isAway(error) {
                 let absence = ContinuousClock.now - begin
-                guard absence < Interrupts.absenceMax else { throw error }
+                guard absence < SignalForwarder.absenceMax else { throw error }
                 if absence > Attachment.absenceSilent, !isTold {
                     isTold = true
                     tellDelay()
@@ -216,7 +216,7 @@ final class Interrupts: @unchecked Sendable {
             if view.state == "running", try await send(signal, connection) { return view.token }
             // Its program may run, and have been heard, before its node has told the others.
             guard ["claimed", "running"].contains(view.state),
-                ContinuousClock.now - begin < Interrupts.wordMax
+                ContinuousClock.now - begin < SignalForwarder.wordMax
             else { break }
             try await Task.sleep(for: .milliseconds(100))
         }
@@ -230,7 +230,7 @@ final class Interrupts: @unchecked Sendable {
         do {
             try await connection.ask(
                 .POST, "\(APIPaths.task(task))/signal", SignalRequest(signal: signal),
-                timeout: .seconds(Interrupts.answerSecondsMax))
+                timeout: .seconds(SignalForwarder.answerSecondsMax))
             return true
         } catch let error as ServerError where error.code == "conflict" {
             return false
@@ -253,18 +253,18 @@ final class Interrupts: @unchecked Sendable {
         _ signal: Int32, after attempt: String?, _ connection: Connection
     ) async {
         var attempt = attempt
-        var patience = EndPatience(at: .now)
+        var patience = StopDeadline(at: .now)
         while !Task.isCancelled {
             do {
-                let view = try await look(connection, waiting: Interrupts.lookSeconds)
+                let view = try await look(connection, waiting: SignalForwarder.lookSeconds)
                 if view.isTerminal { return }
                 let nodes = try await connection.ask(
                     .GET, APIPaths.nodes, as: [NodeView].self,
-                    timeout: .seconds(Interrupts.answerSecondsMax))
-                let prospect = EndProspect(of: view, among: nodes)
+                    timeout: .seconds(SignalForwarder.answerSecondsMax))
+                let prospect = StopAuthority(of: view, among: nodes)
                 let isStuck = patience.isOver(prospect, at: .now)
                 if let told = attempt {
-                    guard isStuck || Interrupts.isAnew(view, after: told) else { continue }
+                    guard isStuck || SignalForwarder.isAnew(view, after: told) else { continue }
                     try await cancelTask(connection)
                     attempt = nil
                 }
@@ -273,12 +273,12 @@ final class Interrupts: @unchecked Sendable {
                 return
             } catch {
                 // Whoever shows the output gives up when the node stays away.
-                try? await Task.sleep(for: .seconds(Interrupts.lookSeconds))
+                try? await Task.sleep(for: .seconds(SignalForwarder.lookSeconds))
             }
         }
     }
 
-    private func leaveCanceled(_ signal: Int32, _ prospect: EndProspect) -> Never {
+    private func leaveCanceled(_ signal: Int32, _ prospect: StopAuthority) -> Never {
         let condition =
             prospect == .nobody
             ? "once the cluster has a quorum" : "when its node returns or is declared lost"
@@ -297,11 +297,12 @@ final class Interrupts: @unchecked Sendable {
     private func look(_ connection: Connection, waiting seconds: Int = 0) async throws -> TaskView {
         try await connection.ask(
             .GET, "\(APIPaths.task(task))?wait=\(seconds)", as: TaskView.self,
-            timeout: .seconds(Interrupts.answerSecondsMax + Int64(seconds)))
+            timeout: .seconds(SignalForwarder.answerSecondsMax + Int64(seconds)))
     }
 
     private func cancelTask(
-        _ connection: Connection, within limit: TimeAmount = .seconds(Interrupts.answerSecondsMax)
+        _ connection: Connection,
+        within limit: TimeAmount = .seconds(SignalForwarder.answerSecondsMax)
     ) async throws {
         try await connection.ask(.POST, "\(APIPaths.task(task))/cancel", timeout: limit)
         lock.withLock { presses.isCanceled = true }

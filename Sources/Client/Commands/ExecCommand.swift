@@ -79,7 +79,7 @@ struct ExecCommand: AsyncParsableCommand {
         _ body: HTTPClientResponse.Body, _ connection: Connection, _ terminal: Terminal?
     ) async throws -> CallFrame {
         var lines = FrameLines<CallFrame>()
-        let link = InputLink(connection: connection, sendsInput: stdin, terminal: terminal)
+        let link = InputForwarder(connection: connection, sendsInput: stdin, terminal: terminal)
         defer { link.end() }
         do {
             for try await chunk in body {

@@ -20,7 +20,7 @@ struct Attachment {
     /// Which part of the output is asked for: parameters of the request, such as `tail=5`.
     var selection: [String] = []
     /// Puts times before lines, if asked to.
-    var stamps: LineStamps?
+    var stamps: LineTimestamper?
 
     /// How long the node may stay away before the client gives up on watching.
     static let absenceMax: Duration = .seconds(60)
@@ -59,7 +59,7 @@ struct Attachment {
         var isAbsenceTold = false
         var isGapTold = false
         var hasGap = false
-        var stamps: LineStamps?
+        var stamps: LineTimestamper?
 
         /// Notes what a frame says of the output; what a lost attempt lacks is no loss to a later one.
         mutating func heed(_ frame: LogFrame) {
@@ -209,12 +209,12 @@ struct Attachment {
     }
 
     /// Lines that have no end yet are shown when nothing follows.
-    private func showRest(_ stamps: LineStamps?) {
+    private func showRest(_ stamps: LineTimestamper?) {
         guard var stamps else { return }
         for (isError, bytes) in stamps.finish() { try? Output.deliver(bytes, to: isError ? 2 : 1) }
     }
 
-    private func show(_ frame: LogFrame, _ stamps: inout LineStamps?) throws {
+    private func show(_ frame: LogFrame, _ stamps: inout LineTimestamper?) throws {
         if let notice = frame.notice { Output.error("client: \(notice)") }
         guard let data = frame.data else { return }
         let isError = frame.stream == "stderr"
@@ -233,7 +233,7 @@ struct Attachment {
                     "the terminal was closed; the task continues; see: client logs \(task)",
                     code: WriteFailure.closedPipeExitCode)
             }
-            // `Interrupts.heedTerminal` ends the task before this is shown.
+            // `SignalForwarder.heedTerminal` ends the task before this is shown.
             throw error.ending(
                 errorCode: 125,
                 advice: "stopping the task if it is still running; see its output with: client "

@@ -27,7 +27,7 @@ struct ListCommand: AsyncParsableCommand {
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
-    @OptionGroup var called: CalledOptions
+    @OptionGroup var selector: TaskSelector
     @Option(help: "Show only tasks in this state. Repeatable.")
     var state: [TaskState] = []
 
@@ -38,7 +38,7 @@ struct ListCommand: AsyncParsableCommand {
         let isWide = list.output == .wide
         var table = ListCommand.table([], isWide: isWide)
         try await reporting {
-            try await Connection(common.node).forEachTask(in: state, called.choice) { task in
+            try await Connection(common.node).forEachTask(in: state, selector.choice) { task in
                 switch list.output {
                 case .json: tasks.append(task)
                 case .name: names.append(task.id)
@@ -204,7 +204,7 @@ struct LogsCommand: AsyncParsableCommand {
                 connection: connection, task: task.id, showsStdout: isBoth || stdout,
                 showsStderr: isBoth || stderr, isInteractive: false,
                 isOfOneAttempt: attempt != nil, selection: selection,
-                stamps: timestamps ? LineStamps() : nil)
+                stamps: timestamps ? LineTimestamper() : nil)
             guard follow else { return try await attachment.showOnce() }
             if let gap = try await attachment.follow().gap { throw ClientFailure(gap) }
         }
@@ -254,15 +254,15 @@ struct CancelCommand: AsyncParsableCommand {
             """)
 
     @OptionGroup var common: CommonOptions
-    @OptionGroup var called: CalledOptions
+    @OptionGroup var selector: TaskSelector
     @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
     var ids: [String] = []
 
-    func validate() throws { try called.check(ids) }
+    func validate() throws { try selector.check(ids) }
 
     func run() async throws {
         let connection = try await reporting { try Connection(common.node) }
-        let tasks = try await called.tasks(or: ids, in: TaskState.open, connection)
+        let tasks = try await selector.tasks(or: ids, in: TaskState.open, connection)
         try await connection.askOfEach(tasks) { id in
             _ = try await connection.ask(.POST, "\(try Connection.task(id))/cancel")
         }
@@ -284,23 +284,23 @@ struct WaitCommand: AsyncParsableCommand {
             """)
 
     @OptionGroup var common: CommonOptions
-    @OptionGroup var called: CalledOptions
+    @OptionGroup var selector: TaskSelector
     @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
     var ids: [String] = []
 
-    func validate() throws { try called.check(ids) }
+    func validate() throws { try selector.check(ids) }
 
     func run() async throws {
         try await reporting(code: 125) {
             let connection = try Connection(common.node)
-            let ids = try await called.tasks(or: ids, in: [], connection)
+            let ids = try await selector.tasks(or: ids, in: [], connection)
             var tasks: [TaskView] = []
             // All are looked up first: a mistyped ID must not come out after hours.
             for id in ids {
                 tasks.append(
                     try await connection.ask(.GET, try Connection.task(id), as: TaskView.self))
             }
-            var ends = TaskEnds(of: tasks, connection)
+            var ends = TaskWaiter(of: tasks, connection)
             var code: Int32 = 0
             for task in tasks.map(\.id) {
                 let end = try await ends.end(of: task)

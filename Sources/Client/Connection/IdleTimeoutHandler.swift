@@ -1,11 +1,11 @@
 import NIOCore
 
-/// Closes a connection whose node has said nothing for too long while somebody waited for it.
+/// Closes a connection on which a pending read has received nothing for too long.
 ///
 /// Nodes send at least an empty line every 10 s in answers that are followed: whoever is silent for much
 /// longer stands still. What the reader of the output takes for a page does not count, for nobody asks for
 /// more meanwhile. Everything happens on the connection's event loop.
-final class SilenceLimit: ChannelDuplexHandler, @unchecked Sendable {
+final class IdleTimeoutHandler: ChannelDuplexHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = ByteBuffer
 
@@ -19,7 +19,7 @@ final class SilenceLimit: ChannelDuplexHandler, @unchecked Sendable {
     private var timer: RepeatedTask?
 
     init(_ silenceMax: Duration) {
-        part = TimeAmount(silenceMax / SilenceLimit.partCount)
+        part = TimeAmount(silenceMax / IdleTimeoutHandler.partCount)
     }
 
     func handlerAdded(context: ChannelHandlerContext) {
@@ -27,7 +27,7 @@ final class SilenceLimit: ChannelDuplexHandler, @unchecked Sendable {
         timer = context.eventLoop.scheduleRepeatedTask(initialDelay: part, delay: part) { _ in
             guard self.isWaiting else { return }
             self.silentParts += 1
-            if self.silentParts >= SilenceLimit.partCount { channel.close(promise: nil) }
+            if self.silentParts >= IdleTimeoutHandler.partCount { channel.close(promise: nil) }
         }
     }
 

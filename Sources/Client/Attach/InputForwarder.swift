@@ -6,11 +6,11 @@ import Glibc
 import NIOCore
 import NIOHTTP1
 
-/// Passes on what comes in here to a program of the cluster, over broken connections too.
+/// Forwards standard input to a task or exec session, and resumes after a lost connection.
 ///
 /// One chunk at a time is under way: the program's node answers when it has room for more, and says
 /// up to where it has taken what was sent, so that nothing is lost or given twice.
-final class InputLink: @unchecked Sendable {
+final class InputForwarder: @unchecked Sendable {
     /// To whom input goes.
     enum Receiver: Sendable {
         /// A call that is open.
@@ -97,7 +97,7 @@ final class InputLink: @unchecked Sendable {
                 // The node is away; whoever reads the task's output tells of it.
             }
             lock.withLock { call = nil }
-            try? await Task.sleep(for: InputLink.pause)
+            try? await Task.sleep(for: InputForwarder.pause)
         }
     }
 
@@ -132,7 +132,7 @@ final class InputLink: @unchecked Sendable {
         while !Task.isCancelled {
             if lock.withLock({ pending.bytes.isEmpty && !pending.isAtEnd }) { await read() }
             guard await sendOnce() else {
-                try? await Task.sleep(for: InputLink.pause)
+                try? await Task.sleep(for: InputForwarder.pause)
                 continue
             }
             if lock.withLock({ pending.isWhole }) { return }
@@ -154,7 +154,7 @@ final class InputLink: @unchecked Sendable {
     /// Waits for input; on a thread that may block.
     private func read() async {
         let bytes = await withCheckedContinuation { continuation in
-            source.async { continuation.resume(returning: InputLink.chunk(of: 0)) }
+            source.async { continuation.resume(returning: InputForwarder.chunk(of: 0)) }
         }
         lock.withLock { pending.read(bytes) }
     }

@@ -57,7 +57,7 @@ struct LoginCommand: AsyncParsableCommand {
                 authorities: ca.map { $0 == "system" ? "" : LoginCommand.absolute($0) })
             let connection = try Connection(node, login: login)
             let access = try await LoginCommand.access(connection, isPinned: ca == nil)
-            try LoginBook().set(login, for: node)
+            try LoginStore().set(login, for: node)
             let expiry = access.expires.map { ", until \(ClockZone.local.text($0))" } ?? ""
             Output.error("logged in to \(node) with the role \(access.role.rawValue)\(expiry)")
         }
@@ -141,11 +141,11 @@ struct LogoutCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await reporting {
-            let book = LoginBook()
-            guard try book[node] != nil else {
+            let store = LoginStore()
+            guard try store[node] != nil else {
                 throw ClientFailure("logout: not logged in to \(node)")
             }
-            try book.set(nil, for: node)
+            try store.set(nil, for: node)
         }
     }
 }

@@ -21,7 +21,7 @@ enum EnvironmentVariables {
                 guard let text = String(validating: value, as: UTF8.self) else {
                     throw InvalidInput(
                         field: "environment",
-                        "the local value of \(word) \(GivenText.refusal)")
+                        "the local value of \(word) \(UTF8Input.refusal)")
                 }
                 settings.append("\(word)=\(text)")
             }
@@ -78,5 +78,5 @@ enum EnvironmentVariables {
     }
 
     /// The value of a variable of this process, as it is.
-    static func own(_ name: String) -> [UInt8]? { getenv(name).map { GivenText.bytes(of: $0) } }
+    static func own(_ name: String) -> [UInt8]? { getenv(name).map { UTF8Input.bytes(of: $0) } }
 }

@@ -25,7 +25,7 @@ struct Connection: Sendable {
     var silenceMax: Duration = .seconds(60)
 
     /// Names the node, and finds out how to speak to it; a login that is given counts instead of
-    /// what the user's book says.
+    /// what the user's store says.
     ///
     /// - Throws: `InvalidInput` when the node's name can't be one, or there is no login for it.
     init(
@@ -46,7 +46,7 @@ struct Connection: Sendable {
             return
         }
         let (host, _) = try Connection.hostAndPort(of: name)
-        if let login = try given ?? LoginBook(environment)[name] {
+        if let login = try given ?? LoginStore(environment)[name] {
             base = "https://\(name)"
             trust = login.trust
             authorization = "Bearer \(login.token)"

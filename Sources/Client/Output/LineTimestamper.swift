@@ -1,5 +1,5 @@
-/// Puts the time before each line of output; the streams' lines do not tear each other apart.
-struct LineStamps {
+/// Prefixes each line of output with its time, buffering each stream so that lines stay whole.
+struct LineTimestamper {
     private var lines: [[UInt8]] = [[], []]
 
     /// A line that is longer than this is shown in parts, in bytes.
@@ -14,7 +14,8 @@ struct LineStamps {
         for byte in data {
             if lines[index].isEmpty { lines[index] = Array("\(time) ".utf8) }
             lines[index].append(byte)
-            if byte == UInt8(ascii: "\n") || lines[index].count >= LineStamps.lineSizeBytesMax {
+            if byte == UInt8(ascii: "\n") || lines[index].count >= LineTimestamper.lineSizeBytesMax
+            {
                 shown += lines[index]
                 if byte != UInt8(ascii: "\n") { shown.append(UInt8(ascii: "\n")) }
                 lines[index] = []

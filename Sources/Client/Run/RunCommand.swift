@@ -61,7 +61,7 @@ struct RunCommand: AsyncParsableCommand {
             let request = SubmitRequest(id: id, spec: spec, ack: ack)
             let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
             let interrupts =
-                detach ? nil : Interrupts(task: id, runsAgain: runsAgain, terminal: terminal)
+                detach ? nil : SignalForwarder(task: id, runsAgain: runsAgain, terminal: terminal)
             let reply = try await Submission(connection: connection, request: request).submit()
             if let notice = reply.notice { Output.error("client: \(notice)") }
             guard let interrupts else { return Output.line(reply.task.id) }
@@ -102,9 +102,10 @@ struct RunCommand: AsyncParsableCommand {
 
     private func beginTyping(
         to id: String, _ connection: Connection, _ terminal: Terminal?
-    ) throws -> InputLink? {
+    ) throws -> InputForwarder? {
         guard !detach, task.stdin || task.tty else { return nil }
-        let link = InputLink(connection: connection, sendsInput: task.stdin, terminal: terminal)
+        let link = InputForwarder(
+            connection: connection, sendsInput: task.stdin, terminal: terminal)
         link.begin(.task(id))
         if task.stdin { terminal?.makeRaw() }
         return link

@@ -1,7 +1,7 @@
 import ControlAPI
 
-/// Who can end a task that is to end, as far as the node knows that was asked.
-enum EndProspect {
+/// Who can stop a signaled or canceled task, according to the connected node.
+enum StopAuthority {
     /// The node that has it; its program has its grace, however long that is.
     case node
     /// The lock, which ends at once what waits, and by and by what a lost node had.
@@ -23,11 +23,11 @@ enum EndProspect {
     }
 }
 
-/// How long the client counts on the end of a task that is to end.
+/// Decides when the client gives up waiting for a task to stop.
 ///
-/// A busy node may take others for lost, and the lock needs a moment to elect a leader: one look that
-/// promises nothing does not count.
-struct EndPatience {
+/// One bad observation is not enough: a busy node may wrongly consider others dead, and the lock needs
+/// a moment to elect a leader.
+struct StopDeadline {
     /// How long the lock may be without a majority: whoever ends the client kills it soon.
     static let majorityWait: Duration = .seconds(5)
     /// How long the lock may take: more than the longest lease of a lost node.
@@ -42,10 +42,10 @@ struct EndPatience {
     }
 
     /// Takes in another look, and tells whether the wait is over.
-    mutating func isOver(_ prospect: EndProspect, at now: ContinuousClock.Instant) -> Bool {
+    mutating func isOver(_ prospect: StopAuthority, at now: ContinuousClock.Instant) -> Bool {
         if prospect == .node { lastNode = now }
         if prospect != .nobody { lastMajority = now }
-        return now - lastMajority > EndPatience.majorityWait
-            || now - lastNode > EndPatience.lockWait
+        return now - lastMajority > StopDeadline.majorityWait
+            || now - lastNode > StopDeadline.lockWait
     }
 }

@@ -3,9 +3,10 @@ import Model
 import NIOCore
 import NIOHTTP1
 
-/// Waits for the ends of several tasks at a time: an ended one is kept for a while only, and the one
-/// before it may take longer than that.
-struct TaskEnds {
+/// Waits for several tasks at once.
+///
+/// Waiting for one after another could miss a result: a finished task is retained only for a while.
+struct TaskWaiter {
     let connection: Connection
     /// Those that have not ended, as far as is known, in the order in which they are asked for.
     private var open: [TaskView]
@@ -49,7 +50,7 @@ struct TaskEnds {
         let tasks = open
         if due <= .now {
             for task in tasks.dropFirst() { try await look(at: task.id, waiting: 0) }
-            due = .now + .seconds(TaskEnds.waitSeconds(for: open))
+            due = .now + .seconds(TaskWaiter.waitSeconds(for: open))
         }
         guard let first = tasks.first else { return }
         let left = (due - .now) / .seconds(1)

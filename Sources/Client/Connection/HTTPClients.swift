@@ -45,7 +45,7 @@ enum HTTPClients {
         configuration.http1_1ConnectionDebugInitializer = { channel in
             channel.eventLoop.makeCompletedFuture {
                 try channel.pipeline.syncOperations.addHandler(
-                    SilenceLimit(silenceMax), position: .first)
+                    IdleTimeoutHandler(silenceMax), position: .first)
             }.flatMap { initialize?(channel) ?? channel.eventLoop.makeSucceededVoidFuture() }
         }
     }

@@ -1,11 +1,11 @@
 import ControlAPI
 import Glibc
 
-/// Text that this machine's user gives: any bytes, of which only UTF-8 can be passed on.
+/// Checks that arguments and environment values are UTF-8.
 ///
-/// All else is refused. It would arrive with other characters in its place, and a file of another
-/// name is another file.
-enum GivenText {
+/// Other bytes are rejected: they would reach the task as replacement characters, so that a file name
+/// would name a different file.
+enum UTF8Input {
     /// What is said of bytes that can't be passed on.
     static let refusal =
         "is not UTF-8 and cannot be passed to the task; to produce these bytes, "

@@ -19,17 +19,17 @@ struct KillCommand: AsyncParsableCommand {
         name: [.customShort("s"), .long],
         help: "Signal name or number, such as INT, SIGUSR1, RTMIN+1 or 10.")
     var signal = "KILL"
-    @OptionGroup var called: CalledOptions
+    @OptionGroup var selector: TaskSelector
     @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
     var ids: [String] = []
 
-    func validate() throws { try called.check(ids) }
+    func validate() throws { try selector.check(ids) }
 
     func run() async throws {
         let (connection, number) = try await reporting {
             (try Connection(common.node), try Quantities.signal(signal))
         }
-        let tasks = try await called.tasks(or: ids, in: [.running], connection)
+        let tasks = try await selector.tasks(or: ids, in: [.running], connection)
         try await connection.askOfEach(tasks) { id in
             _ = try await connection.ask(
                 .POST, "\(try Connection.task(id))/signal", SignalRequest(signal: number))

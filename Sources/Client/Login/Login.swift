@@ -26,11 +26,11 @@ struct Login: Codable, Sendable {
     }
 }
 
-/// The nodes that the user has logged in to, in a file that nobody else can read.
-struct LoginBook {
+/// The saved logins, in a file that only the user can read.
+struct LoginStore {
     let file: String
 
-    /// The book of the user whose environment this is.
+    /// The store of the user whose environment this is.
     init(_ environment: [String: String] = ProcessInfo.processInfo.environment) {
         let home = environment["HOME"].flatMap { $0.isEmpty ? nil : $0 } ?? "/"
         let base = environment["XDG_CONFIG_HOME"].flatMap { $0.isEmpty ? nil : $0 }
@@ -76,12 +76,12 @@ struct LoginBook {
         // Of a former process that was killed here.
         unlink(temporary)
         let descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw LoginBook.failure(file) }
+        guard descriptor >= 0 else { throw LoginStore.failure(file) }
         let isWritten = Glibc.write(descriptor, bytes, bytes.count) == bytes.count
         let isSynced = isWritten && fsync(descriptor) == 0
         close(descriptor)
         guard isSynced, rename(temporary, file) == 0 else {
-            let failure = LoginBook.failure(file)
+            let failure = LoginStore.failure(file)
             unlink(temporary)
             throw failure
         }

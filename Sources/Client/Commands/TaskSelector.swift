@@ -1,8 +1,8 @@
 import ArgumentParser
 import ControlAPI
 
-/// Options that choose tasks by what people call them.
-struct CalledOptions: ParsableArguments {
+/// Options that select tasks by name or label.
+struct TaskSelector: ParsableArguments {
     @Option(help: "Select tasks with this name. Repeat to match any of several names.") var name:
         [String] = []
     @Option(

@@ -52,7 +52,7 @@ struct TaskArguments: ParsableArguments {
     }
 
     /// The variables in the order in which they apply: a later one overrides an earlier one.
-    private func variables() throws -> [String] {
+    func variables() throws -> [String] {
         let read = try envFile.flatMap {
             try RunCommand.reading("--env-file", $0, EnvironmentVariables.file) ?? []
         }
