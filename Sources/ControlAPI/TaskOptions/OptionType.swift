@@ -3,7 +3,7 @@ import Model
 /// The type of a task option: how its value is spelled, validated and converted.
 ///
 /// A value has three forms: words on the command line, `JSON` in `SpecView`, and `Value` in `TaskSpec`.
-struct OptionType<JSON: Codable & Sendable, Value>: Sendable {
+struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
     /// The members of its JSON schema, as JSON text.
     var schema: [String]
     /// Appended to the option's text in `--help`.
