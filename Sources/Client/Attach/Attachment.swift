@@ -1,0 +1,281 @@
+import AsyncHTTPClient
+import ControlAPI
+import Foundation
+import Glibc
+import Model
+import NIOCore
+import NIOHTTP1
+
+/// Stays with a task to its end, and passes on its output.
+struct Attachment {
+    let connection: Connection
+    /// The task's whole ID.
+    let task: String
+    var showsStdout = true
+    var showsStderr = true
+    /// Whether a person waits here for a task that was just submitted.
+    var isInteractive = true
+    /// Whether it is over with one attempt, whatever becomes of the task.
+    var isOfOneAttempt = false
+    /// Which part of the output is asked for: parameters of the request, such as `tail=5`.
+    var selection: [String] = []
+    /// Puts times before lines, if asked to.
+    var stamps: LineTimestamper?
+
+    /// How long the node may stay away before the client gives up on watching.
+    static let absenceMax: Duration = .seconds(60)
+    /// How long the output of a task that has ended may stay away: until a lost node is known as such.
+    private static let outputAbsenceMax: Duration = .seconds(20)
+    /// How long the node may stay away before a person is told.
+    static let absenceSilent: Duration = .seconds(2)
+    /// How long a task may be queued before its user is told where to look.
+    private static let hintAfter: Duration = .seconds(5)
+
+    /// How following came to its end.
+    struct Ending {
+        var task: TaskView?
+        /// Why the rest of the output is missing.
+        var gap: String?
+        /// Whether output was gone before it was read.
+        var hasGap = false
+
+        /// The exit code for somebody who counts on all of the output; says so when some is missing.
+        func code(of task: TaskView) -> Int32 {
+            let code = Attachment.code(of: task)
+            guard hasGap || gap != nil else { return code }
+            Output.error(
+                "client: output may be missing; write important output to a volume: client "
+                    + "run -v DIR:DIR")
+            return code == 0 ? 125 : code
+        }
+    }
+
+    /// What is carried from one connection to the next.
+    struct Progress {
+        var cursor: String?
+        var lastSign = ContinuousClock.now
+        /// When there was output, or could have been.
+        var lastOutput = ContinuousClock.now
+        var isAbsenceTold = false
+        var isGapTold = false
+        var hasGap = false
+        var stamps: LineTimestamper?
+
+        /// Notes what a frame says of the output; what a lost attempt lacks is no loss to a later one.
+        mutating func heed(_ frame: LogFrame) {
+            if frame.hasGap == true { hasGap = true }
+            if frame.isNewAttempt == true { hasGap = false }
+            if let next = frame.cursor { cursor = next }
+        }
+    }
+
+    /// How a stream of frames came to its end.
+    private enum StreamEnd {
+        case broken
+        case ended(TaskView)
+        /// All that was asked for was shown.
+        case past
+    }
+
+    /// Follows the task to its end, over broken connections and restarts of the node.
+    func follow() async throws -> Ending {
+        let hint = isInteractive ? hintWhenQueued() : nil
+        defer { hint?.cancel() }
+        var progress = Progress()
+        progress.stamps = stamps
+        defer { showRest(progress.stamps) }
+        while true {
+            do {
+                switch try await readFrames(&progress) {
+                case .ended(let task): return Ending(task: task, hasGap: progress.hasGap)
+                case .past: return Ending()
+                case .broken: break
+                }
+            } catch let error as ServerError {
+                if let ending = try await ending(without: error, &progress) { return ending }
+            } catch let error as ClientFailure {
+                throw error
+            } catch {
+                try tellAbsence(&progress)
+            }
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+
+    /// The output can't be had now: the task's end is still to be learned.
+    private func ending(
+        without error: ServerError, _ progress: inout Progress
+    ) async throws -> Ending? {
+        guard !isOfOneAttempt, ["unavailable", "not_found", "overloaded"].contains(error.code)
+        else { throw error }
+        let view: TaskView
+        do {
+            view = try await state()
+        } catch is Unreachable {
+            try tellAbsence(&progress)
+            return nil
+        } catch let second as ServerError where second.code == "unavailable" {
+            try tellAbsence(&progress)
+            return nil
+        }
+        progress.lastSign = .now
+        // A node that is only slow, or asked too much, will give the output later.
+        let isWorthWaiting =
+            error.code == "overloaded"
+            || error.code == "unavailable"
+                && ContinuousClock.now - progress.lastOutput < Attachment.outputAbsenceMax
+        if view.isTerminal, !isWorthWaiting { return Ending(task: view, gap: error.message) }
+        if !progress.isGapTold { Output.error("client: \(error.message)") }
+        progress.isGapTold = true
+        return nil
+    }
+
+    /// A node that stays away for a moment is restarting; for longer, a person should know.
+    private func tellAbsence(_ progress: inout Progress) throws {
+        let absence = ContinuousClock.now - progress.lastSign
+        guard absence < Attachment.absenceMax else {
+            throw ClientFailure(
+                "lost the connection to the node at \(connection.name); the task "
+                    + "continues; see: client wait \(task)",
+                code: 125)
+        }
+        guard absence > Attachment.absenceSilent, !progress.isAbsenceTold else { return }
+        progress.isAbsenceTold = true
+        Output.error(
+            "client: lost the connection to the node at \(connection.name); the task "
+                + "continues; reconnecting")
+    }
+
+    /// A task that nobody takes is no error, but a person should know why nothing happens.
+    private func hintWhenQueued() -> Task<Void, Never> {
+        Task {
+            guard (try? await Task.sleep(for: Attachment.hintAfter)) != nil,
+                let view = try? await state(), view.state == "queued"
+            else { return }
+            Output.error("client: no node has claimed the task yet; see: client why \(task)")
+        }
+    }
+
+    private func state() async throws -> TaskView {
+        try await connection.ask(.GET, APIPaths.task(task), as: TaskView.self)
+    }
+
+    /// Reads frames until the task's end, or until the connection breaks.
+    private func readFrames(_ progress: inout Progress) async throws -> StreamEnd {
+        var parameters = ["follow=true"] + selection
+        if let cursor = progress.cursor { parameters.append("from=\(cursor)") }
+        let path = "\(APIPaths.task(task))/logs?" + parameters.joined(separator: "&")
+        let body = try await connection.stream(path, accept: APIPaths.frames)
+        // The node was there until the connection broke.
+        defer { progress.lastSign = .now }
+        var lines = FrameLines<LogFrame>()
+        // Output is shown once its cursor is known: after a break it is not shown twice.
+        var held: [LogFrame] = []
+        for try await chunk in body {
+            progress.lastOutput = .now
+            progress.isAbsenceTold = false
+            for frame in try lines.take(chunk.readableBytesView) {
+                held.append(frame)
+                guard frame.cursor != nil || frame.end != nil || frame.isPast == true else {
+                    continue
+                }
+                for frame in held {
+                    try show(frame, &progress.stamps)
+                    progress.heed(frame)
+                }
+                held = []
+                if let end = frame.end { return .ended(end) }
+                if frame.isPast == true { return .past }
+            }
+        }
+        return .broken
+    }
+
+    /// Shows the output that there is, without waiting for more.
+    func showOnce() async throws {
+        let parameters = selection.isEmpty ? "" : "?" + selection.joined(separator: "&")
+        let body = try await connection.stream(
+            "\(APIPaths.task(task))/logs\(parameters)", accept: APIPaths.frames)
+        var lines = FrameLines<LogFrame>()
+        var stamps = stamps
+        defer { showRest(stamps) }
+        do {
+            for try await chunk in body {
+                for frame in try lines.take(chunk.readableBytesView) { try show(frame, &stamps) }
+            }
+        } catch let error where Unreachable.isBreak(error) {
+            throw Unreachable(node: connection.name, error)
+        }
+    }
+
+    /// Lines that have no end yet are shown when nothing follows.
+    private func showRest(_ stamps: LineTimestamper?) {
+        guard var stamps else { return }
+        for (isError, bytes) in stamps.finish() { try? Output.deliver(bytes, to: isError ? 2 : 1) }
+    }
+
+    private func show(_ frame: LogFrame, _ stamps: inout LineTimestamper?) throws {
+        if let notice = frame.notice { Output.error("client: \(notice)") }
+        guard let data = frame.data else { return }
+        let isError = frame.stream == "stderr"
+        guard isError ? showsStderr : showsStdout else { return }
+        let bytes =
+            stamps?.take(
+                data, isError: isError,
+                time: ClockZone.local.text(frame.time ?? "", showsMilliseconds: true))
+            ?? Array(data)
+        do {
+            try Output.deliver(bytes, to: isError ? 2 : 1)
+        } catch {
+            guard isInteractive else { throw error.ending(errorCode: 1) }
+            guard !Output.isHungUp(error.descriptor) else {
+                throw ClientFailure(
+                    "the terminal was closed; the task continues; see: client logs \(task)",
+                    code: WriteFailure.closedPipeExitCode)
+            }
+            // `SignalForwarder.heedTerminal` ends the task before this is shown.
+            throw error.ending(
+                errorCode: 125,
+                advice: "stopping the task if it is still running; see its output with: client "
+                    + "logs \(task)"
+            )
+        }
+    }
+
+    /// The exit code of a task whose time was up, as `timeout` of coreutils has it.
+    private static let timeoutCode: Int32 = 124
+
+    /// What has become of a task that is not complete; `nil` when that needs no words.
+    static func words(on task: TaskView) -> String? {
+        if task.outOfMemory {
+            // The node gives details when it was the shared memory that ran out.
+            return task.reason.hasPrefix("out of memory: ")
+                ? "ran \(task.reason)" : "ran out of memory; request more with --memory"
+        }
+        let isPassive = ["canceled", "lost"].contains(task.state)
+        let end = isPassive ? "was \(task.state)" : task.state
+        guard !task.reason.isEmpty, task.state != "complete" else { return isPassive ? end : nil }
+        return "\(end): \(task.reason)"
+    }
+
+    /// The exit code that stands for a task's end; what can't be seen from it is said, with the
+    /// task's name when there are several.
+    static func code(of task: TaskView, name: String? = nil) -> Int32 {
+        let subject = name.map { "task \($0)" } ?? "the task"
+        if let words = words(on: task) { Output.error("client: \(subject) \(words)") }
+        let hint = ShellHint.text(
+            for: task.command, exitCode: task.exitCode, reason: task.reason,
+            invocation: "client run")
+        if let hint { Output.error(hint) }
+        switch task.state {
+        case "complete": return 0
+        case "failed":
+            // A program may end well when it is asked to because its time is up.
+            if let code = task.exitCode, code != 0 { return code }
+            return task.reason.hasPrefix(TaskOutcome.runTimeIsUp) ? timeoutCode : 1
+        case "canceled": return task.exitCode.map { $0 == 0 ? 143 : $0 } ?? 143
+        // A program that ended well when its node stopped it has not done its work.
+        default: return task.exitCode.map { $0 == 0 ? 125 : $0 } ?? 125
+        }
+    }
+}

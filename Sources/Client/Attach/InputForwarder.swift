@@ -1,0 +1,171 @@
+import AsyncHTTPClient
+import ControlAPI
+import Dispatch
+import Foundation
+import Glibc
+import NIOCore
+import NIOHTTP1
+
+/// Forwards standard input to a task or exec session, and resumes after a lost connection.
+///
+/// One chunk at a time is under way: the program's node answers when it has room for more, and says
+/// up to where it has taken what was sent, so that nothing is lost or given twice.
+final class InputForwarder: @unchecked Sendable {
+    /// To whom input goes.
+    enum Receiver: Sendable {
+        /// A call that is open.
+        case call(String, inputAt: UInt64)
+        /// A task; the link opens calls to its input itself.
+        case task(String)
+    }
+
+    private let connection: Connection
+    private let sendsInput: Bool
+    private let terminal: Terminal?
+    private let lock = NSLock()
+    private let source = DispatchQueue(label: "magpie.input")
+    private var call: String?
+    private var tasks: [Task<Void, Never>] = []
+    private var pending: PendingInput
+
+    /// How much is read at once, in bytes; a node takes no more.
+    private static let chunkSizeBytesMax = 64 << 10
+    private static let pause: Duration = .milliseconds(100)
+
+    init(connection: Connection, sendsInput: Bool, terminal: Terminal?) {
+        self.connection = connection
+        self.sendsInput = sendsInput
+        self.terminal = terminal
+        pending = PendingInput(isTyped: terminal != nil, isSent: sendsInput)
+    }
+
+    /// Why some of the input did not arrive; `nil` when all is well.
+    var loss: String? { lock.withLock { pending.loss } }
+
+    func begin(_ receiver: Receiver) {
+        var tasks: [Task<Void, Never>] = []
+        switch receiver {
+        case .call(let id, let place): connect(to: id, at: place)
+        case .task(let id):
+            heard()
+            tasks.append(Task { [self] in await holdCall(to: id) })
+        }
+        if sendsInput { tasks.append(Task { [self] in await sendAll() }) }
+        terminal?.onResize { [self] in Task { await self.tellSize() } }
+        lock.withLock { self.tasks = tasks }
+    }
+
+    /// The program has ended.
+    func end() {
+        let tasks = lock.withLock {
+            pending.taskEnded(at: .now)
+            return self.tasks
+        }
+        for task in tasks { task.cancel() }
+    }
+
+    // MARK: The call
+
+    private func connect(to id: String, at place: UInt64) {
+        lock.withLock {
+            pending.connected(at: place)
+            call = id
+        }
+    }
+
+    /// Keeps a call to a task's input open until the task has ended.
+    private func holdCall(to task: String) async {
+        while !Task.isCancelled {
+            do {
+                let body = try await connection.stream(
+                    "\(APIPaths.task(task))/attach", method: .POST, accept: APIPaths.frames)
+                var lines = FrameLines<CallFrame>()
+                for try await chunk in body {
+                    let frames = try lines.take(chunk.readableBytesView)
+                    // The last frame may say that the task's node is out of reach.
+                    if !frames.contains(where: { $0.exitCode != nil }) { heard() }
+                    for frame in frames {
+                        guard let id = frame.call else { continue }
+                        connect(to: id, at: frame.inputAt ?? 0)
+                        await tellSize()
+                    }
+                }
+            } catch let error as ServerError where error.code == "conflict" {
+                // Queued, or ended, or its node has lost the input; the task's state tells.
+                if await isOver(task, error) { return }
+            } catch {
+                // The node is away; whoever reads the task's output tells of it.
+            }
+            lock.withLock { call = nil }
+            try? await Task.sleep(for: InputForwarder.pause)
+        }
+    }
+
+    private func isOver(_ task: String, _ error: ServerError) async -> Bool {
+        let view = try? await connection.ask(.GET, APIPaths.task(task), as: TaskView.self)
+        guard let view else { return false }
+        if view.isTerminal {
+            lock.withLock { pending.taskEnded(at: .now) }
+            return true
+        }
+        guard view.state == "running" else {
+            heard()
+            return false
+        }
+        guard error.message.contains("input") else { return false }
+        lock.withLock { pending.lose(error.message) }
+        Output.error("client: \(error.message)")
+        return true
+    }
+
+    private func heard() { lock.withLock { pending.heard(at: .now) } }
+
+    private func tellSize() async {
+        guard terminal != nil, let size = Terminal.sizeHere, let call = lock.withLock({ call })
+        else { return }
+        _ = try? await connection.ask(.POST, APIPaths.call(call) + "/resize", size)
+    }
+
+    // MARK: Input
+
+    private func sendAll() async {
+        while !Task.isCancelled {
+            if lock.withLock({ pending.bytes.isEmpty && !pending.isAtEnd }) { await read() }
+            guard await sendOnce() else {
+                try? await Task.sleep(for: InputForwarder.pause)
+                continue
+            }
+            if lock.withLock({ pending.isWhole }) { return }
+        }
+    }
+
+    /// Sends what is pending; whether the node has said something about it.
+    private func sendOnce() async -> Bool {
+        let (known, input) = lock.withLock { (self.call, pending) }
+        guard let call = known else { return false }
+        let end = input.isAtEnd ? "&end=true" : ""
+        let path = "\(APIPaths.call(call))/input?at=\(input.place)\(end)"
+        guard let view = try? await connection.post(input.bytes, to: path, as: InputView.self)
+        else { return false }
+        lock.withLock { pending.confirm(upTo: view.taken) }
+        return true
+    }
+
+    /// Waits for input; on a thread that may block.
+    private func read() async {
+        let bytes = await withCheckedContinuation { continuation in
+            source.async { continuation.resume(returning: InputForwarder.chunk(of: 0)) }
+        }
+        lock.withLock { pending.read(bytes) }
+    }
+
+    /// What comes next; nothing at the end.
+    static func chunk(of descriptor: Int32) -> [UInt8] {
+        var buffer = [UInt8](repeating: 0, count: chunkSizeBytesMax)
+        var count = Glibc.read(descriptor, &buffer, buffer.count)
+        while count < 0, Output.isPassing(errno, on: descriptor, for: POLLIN) {
+            count = Glibc.read(descriptor, &buffer, buffer.count)
+        }
+        return Array(buffer.prefix(max(0, count)))
+    }
+}

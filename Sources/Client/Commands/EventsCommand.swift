@@ -1,0 +1,166 @@
+import ArgumentParser
+import ControlAPI
+import Foundation
+import NIOCore
+import NIOHTTP1
+
+/// `client events`: what has happened to a task, or what happens in the cluster from now on.
+struct EventsCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "events", abstract: "Show a task's history, or stream cluster events.",
+        discussion: """
+            With an ID, shows the task's submission, each attempt with its node and fencing \
+            token, and its result. Timestamps come from each node's own clock.
+
+            Without an ID, streams changes to all tasks and nodes until interrupted.
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Option(
+        name: [.customShort("o"), .long],
+        help: ArgumentHelp("Output format; json prints one object per line.", valueName: "format"))
+    var output: EventFormat = .table
+    @Flag(
+        name: [.customShort("f"), .long], help: "Keep printing new events until the task finishes.")
+    var follow = false
+    @Argument(help: "Task ID, or a unique prefix or suffix.") var id: String?
+
+    func run() async throws {
+        try await reporting {
+            let connection = try Connection(common.node)
+            guard let id else { return try await followCluster(connection) }
+            let task = try await connection.ask(
+                .GET, try Connection.task(id), as: TaskView.self)
+            var shown: Set<TaskEvent> = []
+            try show(TaskEvent.history(of: task), except: &shown)
+            guard follow, !(task.isTerminal && !task.unconfirmed) else { return }
+            try await followTask(task.id, connection, &shown)
+        }
+    }
+
+    /// Shows what comes until the task has ended, over restarts of the node.
+    private func followTask(
+        _ id: String, _ connection: Connection, _ shown: inout Set<TaskEvent>
+    ) async throws {
+        var lastSign = ContinuousClock.now
+        while true {
+            do {
+                let events = try await stream(connection, APIPaths.task(id) + "/events")
+                defer { lastSign = .now }
+                for try await event in events {
+                    guard let task = try? JSONDecoder().decode(TaskView.self, from: event) else {
+                        continue
+                    }
+                    try show(TaskEvent.history(of: task), except: &shown)
+                    if task.isTerminal, !task.unconfirmed { return }
+                }
+            } catch let error where Connection.isAway(error) {
+                guard ContinuousClock.now - lastSign < Attachment.absenceMax else { throw error }
+            }
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+
+    /// Shows those that were not shown yet; a late report may come between earlier ones.
+    private func show(_ events: [TaskEvent], except shown: inout Set<TaskEvent>) throws {
+        for event in events where shown.insert(event).inserted { try show(event) }
+    }
+
+    private func show(_ event: TaskEvent) throws {
+        switch output {
+        case .table: try Output.line(event.line, isFollowed: follow)
+        case .json: try Output.line(try EventsCommand.line(event), isFollowed: follow)
+        }
+    }
+
+    private func followCluster(_ connection: Connection) async throws {
+        for try await data in try await stream(connection, APIPaths.events) {
+            switch output {
+            case .json: try Output.line(JSONText(data), isFollowed: true)
+            case .table:
+                if let task = try? JSONDecoder().decode(TaskView.self, from: data) {
+                    let last = TaskEvent.history(of: task).last
+                    try Output.line("\(task.id)  \(last?.line ?? task.state)", isFollowed: true)
+                } else if let node = try? JSONDecoder().decode(NodeView.self, from: data) {
+                    try Output.line("node \(node.name) is \(node.state)", isFollowed: true)
+                }
+            }
+        }
+        throw ClientFailure(
+            "the node at \(connection.name) is shutting down; later events are not " + "shown")
+    }
+
+    private func stream(_ connection: Connection, _ path: String) async throws -> EventData {
+        EventData(
+            body: try await connection.stream(path, accept: "text/event-stream"),
+            node: connection.name)
+    }
+
+    static func line(_ event: TaskEvent) throws -> JSONText {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        return JSONText(try encoder.encode(event))
+    }
+}
+
+/// How events are shown.
+enum EventFormat: String, ExpressibleByArgument, CaseIterable {
+    case table
+    case json
+}
+
+/// Something that has happened to a task.
+struct TaskEvent: Codable, Hashable {
+    /// When, if that is known.
+    var time: String?
+    /// `submitted`, `claimed`, `started`, how the attempt ended, or `ended` for the task itself.
+    var event: String
+    var attempt: Int?
+    var node: String?
+    var token: String?
+    var exitCode: Int32?
+    var reason: String?
+
+    enum CodingKeys: String, CodingKey {
+        case time, event, attempt, node, token, reason
+        case exitCode = "exit_code"
+    }
+
+    /// For people.
+    var line: String {
+        var words = [ClockZone.local.text(time ?? "-", showsMilliseconds: true), event]
+        if let attempt { words.append("attempt=\(attempt)") }
+        if let node { words.append("node=\(node)") }
+        if let token { words.append("token=\(token)") }
+        if let exitCode { words.append("exit=\(exitCode)") }
+        if let reason, !reason.isEmpty { words.append("(\(reason))") }
+        return words.joined(separator: "  ")
+    }
+
+    /// All that is known to have happened, attempt by attempt.
+    static func history(of task: TaskView) -> [TaskEvent] {
+        var events = [TaskEvent(time: task.submitted, event: "submitted")]
+        for attempt in task.attempts {
+            func event(_ name: String, at time: String?) -> TaskEvent {
+                TaskEvent(
+                    time: time, event: name, attempt: attempt.attempt, node: attempt.node,
+                    token: attempt.token)
+            }
+            events.append(event("claimed", at: attempt.claimed))
+            if let started = attempt.started { events.append(event("started", at: started)) }
+            guard ["lost", "canceled", "failed", "complete"].contains(attempt.state) else {
+                continue
+            }
+            var end = event(attempt.state, at: attempt.ended)
+            end.exitCode = attempt.exitCode
+            end.reason = attempt.reason.isEmpty ? nil : attempt.reason
+            events.append(end)
+        }
+        if task.isTerminal {
+            var end = TaskEvent(time: task.ended, event: "ended")
+            end.reason = task.unconfirmed ? "\(task.state), unconfirmed" : task.state
+            events.append(end)
+        }
+        return events
+    }
+}

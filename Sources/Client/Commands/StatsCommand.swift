@@ -1,0 +1,99 @@
+import ArgumentParser
+import ControlAPI
+import Foundation
+import NIOHTTP1
+
+/// `client stats`: what running tasks use at this moment.
+struct StatsCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "stats", abstract: "Show the resource usage of running tasks.",
+        discussion: """
+            Without IDs, shows all running tasks except those whose nodes do not respond. With \
+            --follow, repeats until the tasks finish; the CPU column then shows the percentage of \
+            one core used between two samples.
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @OptionGroup var list: ListOptions
+    @Flag(name: [.customShort("f"), .long], help: "Take a new sample every second.")
+    var follow = false
+    @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
+    var ids: [String] = []
+
+    /// How long the pause between two measurements is.
+    private static let interval: Duration = .seconds(1)
+
+    /// When a task was measured, for the share of a core since then.
+    private struct Mark {
+        var time: ContinuousClock.Instant
+        var cpuSeconds: Double
+    }
+
+    func run() async throws {
+        try await reporting {
+            let connection = try Connection(common.node)
+            var marks: [String: Mark] = [:]
+            while true {
+                let stats = try await measure(connection)
+                try show(stats, &marks)
+                guard follow, !stats.isEmpty else { return }
+                try await Task.sleep(for: StatsCommand.interval)
+            }
+        }
+    }
+
+    /// Measures what was asked for; of several, those that don't run are told about and left out.
+    private func measure(_ connection: Connection) async throws -> [StatsView] {
+        var wanted = ids
+        if ids.isEmpty {
+            try await connection.forEachTask(in: [.running]) { wanted.append($0.id) }
+        }
+        var stats: [StatsView] = []
+        for id in wanted {
+            do {
+                stats.append(
+                    try await connection.ask(
+                        .GET, "\(try Connection.task(id))/stats", as: StatsView.self))
+            } catch let error as ServerError where ids.count != 1 || follow {
+                // A task of the whole list may have ended since.
+                if !ids.isEmpty, !follow { Output.error("client: \(error.message)") }
+            }
+        }
+        return stats
+    }
+
+    private func show(_ stats: [StatsView], _ marks: inout [String: Mark]) throws {
+        switch list.output {
+        case .json: try Output.line(try json(stats), isFollowed: follow)
+        case .name: for task in stats { try Output.line(task.id, isFollowed: follow) }
+        case .table, .wide:
+            var table = Table(
+                header: [
+                    "ID", "NODE", "CPU TIME", "CPU", "MEMORY", "LIMIT", "PEAK", "READ", "WRITTEN",
+                    "PIDS",
+                ])
+            for task in stats {
+                let isShared = task.unnamedLimits?.contains("memory") == true
+                table.rows.append([
+                    task.id, task.node ?? "-", UsageText.seconds(task.usage.cpuSeconds),
+                    StatsCommand.share(of: task, &marks), UsageText.bytes(task.memory),
+                    isShared ? "shared" : UsageText.bytes(task.memoryLimit),
+                    UsageText.bytes(task.usage.memoryPeak),
+                    UsageText.bytes(task.usage.read), UsageText.bytes(task.usage.written),
+                    "\(task.pids)",
+                ])
+            }
+            for line in table.lines { try Output.line(line, isFollowed: follow) }
+        }
+    }
+
+    /// What a task used of a core since it was measured last.
+    private static func share(of task: StatsView, _ marks: inout [String: Mark]) -> String {
+        let now = Mark(time: .now, cpuSeconds: task.usage.cpuSeconds)
+        defer { marks[task.id] = now }
+        guard let before = marks[task.id] else { return "-" }
+        let passed = (now.time - before.time) / .seconds(1)
+        guard passed > 0 else { return "-" }
+        return String(format: "%.0f%%", (now.cpuSeconds - before.cpuSeconds) / passed * 100)
+    }
+}

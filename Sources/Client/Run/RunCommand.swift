@@ -1,0 +1,169 @@
+import ArgumentParser
+import ControlAPI
+import Foundation
+import Glibc
+import Model
+
+/// `client run`: submits a task, and unless told otherwise stays with it to its end.
+struct RunCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "run", abstract: "Run a command as a task on any node of the cluster.",
+        discussion: """
+            Submits the task, streams its output and exits with its exit code. Options must come \
+            before the command: 'run ls -l', 'run ls -- -l' and 'run -- ls -l' are the same task. \
+            The command runs without a shell.
+
+            Ctrl-C sends SIGINT to the task. A second Ctrl-C within one second cancels the task, \
+            and a third exits the client. SIGTERM and SIGHUP are forwarded too; they cancel a \
+            task that has not started yet or that --restart would run again. Losing the \
+            connection to the node never stops a task.
+
+            Examples:
+              client run echo hello
+              client run -d --name build --cpus 2 --memory 1G make -j2
+              client run -it --image alpine sh
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Flag(name: [.customShort("d"), .long], help: "Print the task ID and exit without waiting.")
+    var detach = false
+    @Option(
+        help: ArgumentHelp(
+            "When to pull --image from its registry (default: missing).", valueName: "policy"))
+    var pull: PullPolicy?
+    @Option(
+        help: ArgumentHelp(
+            "Number of nodes that must store the task on disk before the submission succeeds: "
+                + "1 or more, or majority (default: 2).", valueName: "count"))
+    var ack: String?
+    @OptionGroup(title: "Task options") var task: TaskArguments
+    @OptionGroup(title: "Container options") var container: ContainerArguments
+
+    @Argument(
+        parsing: .captureForPassthrough,
+        help: "Program and arguments. Optional if --image has a default command.")
+    var command: [String] = []
+
+    func run() async throws {
+        // What follows no known option counts as the command, a wish for help too.
+        if let first = command.first, ["-h", "--help"].contains(first) {
+            throw CleanExit.helpRequest(self)
+        }
+        try await reporting(code: 125) {
+            let connection = try Connection(common.node)
+            let spec = try spec()
+            let terminal = try terminal()
+            // Before signals are caught: Ctrl-C ends the client, and with it the pull.
+            if let image = task.image {
+                try await ImagePull(connection: connection).prepare(image, pull ?? .missing)
+            }
+            let id = newID()
+            let request = SubmitRequest(id: id, spec: spec, ack: ack)
+            let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
+            let interrupts =
+                detach ? nil : SignalForwarder(task: id, runsAgain: runsAgain, terminal: terminal)
+            let reply = try await Submission(connection: connection, request: request).submit()
+            if let notice = reply.notice { Output.error("client: \(notice)") }
+            guard let interrupts else { return Output.line(reply.task.id) }
+            interrupts.attach(to: connection)
+            let typing = try beginTyping(to: id, connection, terminal)
+            defer { terminal?.restore() }
+            let ending: Attachment.Ending
+            do {
+                ending = try await Attachment(connection: connection, task: id).follow()
+            } catch {
+                // Who reads the output may have been ended by the same signal.
+                let isHungUp = interrupts.heedTerminal()
+                await interrupts.settle()
+                guard isHungUp else { throw error }
+                throw ClientFailure(
+                    "the terminal was closed, so the task is being stopped; see: client status "
+                        + "\(id)",
+                    code: 128 + SIGHUP)
+            }
+            terminal?.restore()
+            interrupts.stop()
+            typing?.end()
+            if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }
+            if let gap = ending.gap { Output.error("client: \(gap)") }
+            guard let task = ending.task else { return }
+            throw ExitCode(ending.code(of: task))
+        }
+    }
+
+    /// The terminal at which the user sits, if the task is to have it.
+    private func terminal() throws -> Terminal? {
+        guard !(task.stdin && detach) else {
+            throw ClientFailure(
+                "run: --stdin cannot be combined with --detach; omit one of them", code: 125)
+        }
+        return task.tty && !detach ? try Terminal(isRead: task.stdin, command: "run") : nil
+    }
+
+    private func beginTyping(
+        to id: String, _ connection: Connection, _ terminal: Terminal?
+    ) throws -> InputForwarder? {
+        guard !detach, task.stdin || task.tty else { return nil }
+        let link = InputForwarder(
+            connection: connection, sendsInput: task.stdin, terminal: terminal)
+        link.begin(.task(id))
+        if task.stdin { terminal?.makeRaw() }
+        return link
+    }
+
+    private func newID() -> String {
+        var generator = SystemRandomNumberGenerator()
+        let now = WallTime(milliseconds: Int64(Date().timeIntervalSince1970 * 1_000))
+        return TaskID(at: now, using: &generator).description
+    }
+
+    /// The command without the `--` that only told where options end.
+    static func withoutSeparator(_ words: [String]) -> [String] {
+        guard let position = words.prefix(2).firstIndex(of: "--") else { return words }
+        return Array(words[..<position] + words[(position + 1)...])
+    }
+
+    func spec() throws -> SpecView {
+        // The parser takes what it does not know for the command.
+        if let first = command.first, first.hasPrefix("-"), first != "--" {
+            throw ClientFailure(
+                "run: unknown option \(first); to run a program with that name, use: "
+                    + "client run -- \(first)", code: 125)
+        }
+        var spec = SpecView(command: RunCommand.withoutSeparator(command))
+        guard !spec.command.isEmpty || task.image != nil else {
+            throw ClientFailure("run: specify a command, such as: client run ls -l", code: 125)
+        }
+        guard pull == nil || task.image != nil else {
+            throw ClientFailure("run: --pull needs an image; add --image NAME", code: 125)
+        }
+        try task.read(into: &spec)
+        try container.read(into: &spec)
+        // Checked here as well as by the node: the error comes sooner, and without a network.
+        _ = try Self.reading("--ack", ack, Quantities.ack)
+        do {
+            _ = try spec.spec()
+        } catch {
+            let subject = error.field.map(RunCommand.option) ?? "the task"
+            throw ClientFailure("run: \(subject): \(error.cause)", code: 125)
+        }
+        return spec
+    }
+
+    /// Reads an option's value, when there is one; an error names the option.
+    static func reading<Given, Value>(
+        _ option: String, _ given: Given?, _ read: (Given) throws(InvalidInput) -> Value
+    ) throws -> Value? {
+        guard let given else { return nil }
+        do {
+            return try read(given)
+        } catch {
+            throw ClientFailure("run: \(option): \(error.cause)", code: 125)
+        }
+    }
+
+    /// The option with which people set a field of a submission.
+    static func option(of field: String) -> String {
+        TaskOption.all.first { $0.key == field }?.flag.map { "--\($0.name)" } ?? "the \(field)"
+    }
+}

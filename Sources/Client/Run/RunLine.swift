@@ -1,0 +1,55 @@
+import ControlAPI
+import Foundation
+import Model
+
+/// The command line that submits a task like one that is shown.
+///
+/// Values of the environment are not shown: where they are missing, the line takes them from where it is run.
+struct RunLine {
+    /// Its words, before a shell reads them.
+    private(set) var words = ["client", "run"]
+
+    /// The defaults, as a node that does not send `unnamed_limits` shows them.
+    private static let defaults = SpecView(TaskSpec(command: []))
+
+    init(_ spec: SpecView) {
+        let shown = RunLine.withoutImpliedValues(spec)
+        let defaults = RunLine.withoutImpliedValues(RunLine.defaults)
+        for option in TaskOption.all {
+            let arguments = option.arguments(shown)
+            if arguments != option.arguments(defaults) { words += arguments }
+        }
+        if spec.command.first?.hasPrefix("-") == true { words.append("--") }
+        words += spec.command
+    }
+
+    /// The line as a shell takes it.
+    var text: String { words.map(RunLine.quoted).joined(separator: " ") }
+
+    /// Removes the values that a node shows although the user did not set them.
+    private static func withoutImpliedValues(_ spec: SpecView) -> SpecView {
+        var spec = spec
+        // An older node does not say which limits were set; three default values mean that none was.
+        let areDefaults =
+            (spec.cpus, spec.memory, spec.pids) == (defaults.cpus, defaults.memory, defaults.pids)
+        let unnamed = spec.unnamedLimits ?? (areDefaults ? ["cpus", "memory", "pids"] : [])
+        if unnamed.contains("cpus") { spec.cpus = nil }
+        if unnamed.contains("memory") { spec.memory = nil }
+        if unnamed.contains("pids") { spec.pids = nil }
+        // `-i` implies `--restart never`.
+        if spec.stdin == true { spec.restart = nil }
+        return spec
+    }
+
+    /// A word in quotes if a shell would read anything into it.
+    static func quoted(_ word: String) -> String {
+        if let escaped = TerminalText.dollarQuoted(word) { return escaped }
+        let isPlain = word.utf8.allSatisfy { byte in
+            (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte)
+                || (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 32)
+                || "-_./:=,+@%".utf8.contains(byte)
+        }
+        guard !isPlain || word.isEmpty else { return word }
+        return "'\(word.fields(separatedBy: "'").joined(separator: #"'\''"#))'"
+    }
+}

@@ -1,0 +1,192 @@
+/// What a user asked to be run; written once at submission and never changed.
+package struct TaskSpec: Hashable, Sendable {
+    /// The program and its arguments; without any, the image says what is run.
+    package var command: [String]
+    /// `KEY=VALUE` settings of the task's environment, in the user's order.
+    package var environment: [String] = []
+    /// The directory in which the program starts, inside the container; `nil` for the image's own,
+    /// else `/`.
+    package var workingDirectory: String?
+    /// Where the container's root file system comes from.
+    package var rootfs: RootFilesystem = .host
+    /// What is reserved for the task, and its limit unless `unnamedLimits` says otherwise.
+    package var resources: Resources = .defaultRequest
+    /// How many processes and threads the task may have, 1 or more; see `pidsLimit`.
+    package var pidsMax: UInt32 = 512
+    /// The limits that the user left open; empty for a task that an older version took in.
+    package var unnamedLimits: UnnamedLimits = []
+    /// Directories of the node that the task sees.
+    package var volumes: [VolumeMount] = []
+    /// When the task is run again.
+    package var restart: RestartPolicy = .onNodeLoss
+    /// How many attempts the task has at most, whatever ends them, 1 or more; `nil` for no limit
+    /// but that of its policy.
+    package var attemptsMax: UInt32?
+    /// What happens when the task's node is cut off from the lock.
+    package var onPartition: PartitionPolicy = .rerun
+    /// How long the task may run; `nil` for as long as it likes.
+    package var timeout: Duration?
+    /// How long a task may take to end after SIGTERM before it is killed.
+    package var grace: Duration = .seconds(10)
+    /// Labels `K=V` that a node must carry to take the task.
+    package var constraints: [String] = []
+    /// How long the ended task is kept before it may be collected; `nil` for the node's own setting.
+    package var retention: Duration?
+    /// What people call the task, `nil` for none; others may have the same name.
+    package var name: String?
+    /// `KEY=VALUE` by which people find the task.
+    package var labels: [String] = []
+    /// How its process is set up and how far it is shut in.
+    package var options = ContainerOptions()
+    /// Fields written by a newer version, kept as they came so that they are passed on.
+    package var unknownFields: [UInt8] = []
+
+    /// The wire tag and format of each property but `options`; see `SpecField` for how to choose a tag.
+    static let fields: [SpecField] = [
+        .list(1, \.command, of: text, max: listCountMax),
+        .list(2, \.environment, of: text, max: listCountMax),
+        .optional(3, \.workingDirectory, text),
+        .value(4, \.rootfs, .directory, unless: { $0.directoryPath == nil }),
+        .value(5, \.resources, .resources),
+        .value(6, \.pidsMax, .varint32),
+        .list(7, \.volumes, of: .volume, max: listCountMax),
+        .value(8, \.restart, .codable),
+        .flag(9, \.onPartition, is: .wait),
+        .optional(10, \.timeout, .nanoseconds),
+        .value(11, \.grace, .nanoseconds),
+        .list(12, \.constraints, of: text, max: listCountMax),
+        .optional(13, \.retention, .nanoseconds),
+        .optional(14, \.attemptsMax, .varint32),
+        .value(54, \.rootfs, .image, unless: { $0.imageName == nil }),
+        .optional(55, \.name, text),
+        .list(57, \.labels, of: text, max: listCountMax),
+        .value(59, \.unnamedLimits, .unnamedLimits, unless: { $0.isEmpty }),
+    ]
+
+    private static let text = FieldFormat.text(max: textSizeBytesMax)
+
+    /// Whether the user named a limit on memory, CPU or processes.
+    ///
+    /// Older versions did not record that: their tasks count as naming what differs from the default.
+    package var asksForLimits: Bool {
+        guard unnamedLimits.isEmpty else { return !unnamedLimits.contains(.all) }
+        let usual = TaskSpec(command: [])
+        return resources != usual.resources || pidsMax != usual.pidsMax
+    }
+
+    /// Whether it is said what to run: by the task, or by its image.
+    package var hasProgram: Bool {
+        if case .image = rootfs, command.isEmpty { return true }
+        return command.first?.isEmpty == false
+    }
+
+    /// Makes the spec of a task that runs `command` with every other setting at its default.
+    package init(command: [String]) {
+        self.command = command
+    }
+}
+
+extension Resources {
+    /// What a task is given that asks for nothing: a tenth of a core and 64 MiB.
+    package static let defaultRequest = Resources(cpuMillis: 100, memoryBytes: 64 << 20)
+}
+
+/// Where a container's root file system comes from.
+package enum RootFilesystem: Hashable, Sendable {
+    /// The node's own `/usr` and the harmless parts of `/etc`, read-only.
+    case host
+    /// A directory that exists on every node that takes the task.
+    case directory(String)
+    /// An image that any node can get from the others; the digest is found from the name when the
+    /// task is taken in, so that all its attempts run the same.
+    case image(ImageName, ImageDigest?)
+
+    /// The path, if this is a directory.
+    package var directoryPath: String? {
+        if case .directory(let path) = self { path } else { nil }
+    }
+
+    /// The name, if this is an image.
+    package var imageName: ImageName? {
+        if case .image(let name, _) = self { name } else { nil }
+    }
+
+    /// The image that is needed, once it is known which.
+    package var imageDigest: ImageDigest? {
+        if case .image(_, let digest) = self { digest } else { nil }
+    }
+}
+
+/// A directory of the node that a task sees.
+package struct VolumeMount: Hashable, Sendable {
+    /// The absolute path on the node; below a directory that its operator allowed.
+    package var source: String
+    /// The absolute path in the container.
+    package var target: String
+    /// Whether the task can't write to it.
+    package var isReadOnly: Bool
+
+    /// Makes a mount.
+    package init(source: String, target: String, isReadOnly: Bool) {
+        self.source = source
+        self.target = target
+        self.isReadOnly = isReadOnly
+    }
+}
+
+extension FieldFormat<RootFilesystem> {
+    fileprivate static let directory = Self(
+        write: { rootfs, writer in
+            if let path = rootfs.directoryPath { writer.string(path) }
+        },
+        read: { (reader) throws(CodecError) in
+            .directory(try reader.string(max: TaskSpec.textSizeBytesMax))
+        })
+
+    fileprivate static let image = Self(
+        write: { rootfs, writer in
+            rootfs.imageName?.encode(into: &writer)
+            writer.bool(rootfs.imageDigest != nil)
+            rootfs.imageDigest?.encode(into: &writer)
+        },
+        read: { (reader) throws(CodecError) in
+            let name = try ImageName(from: &reader)
+            return .image(name, try reader.bool() ? try ImageDigest(from: &reader) : nil)
+        })
+}
+
+extension FieldFormat<Resources> {
+    fileprivate static let resources = Self(
+        write: { resources, writer in
+            writer.varint(UInt64(resources.cpuMillis))
+            writer.varint(resources.memoryBytes)
+        },
+        read: { (reader) throws(CodecError) in
+            Resources(cpuMillis: try reader.varint32(), memoryBytes: try reader.varint())
+        })
+}
+
+extension FieldFormat<VolumeMount> {
+    fileprivate static let volume = Self(
+        write: { volume, writer in
+            writer.string(volume.source)
+            writer.string(volume.target)
+            writer.bool(volume.isReadOnly)
+        },
+        read: { (reader) throws(CodecError) in
+            VolumeMount(
+                source: try reader.string(max: TaskSpec.textSizeBytesMax),
+                target: try reader.string(max: TaskSpec.textSizeBytesMax),
+                isReadOnly: try reader.bool())
+        })
+}
+
+extension FieldFormat<UnnamedLimits> {
+    fileprivate static let unnamedLimits = Self(
+        write: { $1.byte($0.rawValue) },
+        read: { (reader) throws(CodecError) in
+            let limits = UnnamedLimits(rawValue: try reader.byte())
+            guard !limits.isEmpty else { throw .malformed }
+            return limits
+        })
+}
