@@ -49,7 +49,7 @@ import Testing
     /// Types that could be read, and never are, or from files of this node or user alone.
     private static let onlyWritten: Set<String> = [
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
-        "APITokenBook",
+        "APITokenStore",
     ]
 
     /// Files that take bytes apart, and the decoder that does it; empty where only this node's own
@@ -69,13 +69,12 @@ import Testing
         "ControlAPI/StreamLines": "ControlAPI.FrameLines",
         "Daemon/APIServer": "SubmitRequest.self",
         "Daemon/APICertificate": "",
-        "Daemon/APITokenDesk": "",
+        "Daemon/APITokenService": "",
         "Daemon/LocalAPI": "TokenView.self",
         "Gossip/Envelope": "Gossip.Envelope",
         "Gossip/MembershipRows": "",
         "Gossip/NodeMetadata": "NodeMetadata.self",
         "Gossip/StreamStanding": "Gossip.Envelope",
-        "Model/ContainerOptions+WireCodable": "TaskSpec.self",
         "Model/TaskSpec+WireCodable": "TaskSpec.self",
         "Runner/ContainerRunner+Launch": "",
         "Runner/ContainerRunner+Usage": "",
@@ -84,7 +83,7 @@ import Testing
         "Runner/ImageIndex": "Runner.ImageIndex",
         "Runner/ImageManifest": "Runner.ImageManifest",
         "Runner/LogCopyStore": "Runner.LogCopyStore",
-        "Runner/ProgramSpecification": "",
+        "Runner/ExecProcessSpec": "",
         "Runner/SeccompProfile": "Runner.SeccompProfile",
     ]
 

@@ -62,7 +62,7 @@ import Testing
         /// As the second node shows the founder after somebody has named it as the leader.
         func shown(in pair: JoiningPair) throws -> NodeStatus {
             var node = pair.nodes[1]
-            node.lock.leaderHint = founder
+            node.lock.tracker.assumeLeader(founder)
             try #require(node.lock.leader == founder)
             return try #require(node.nodes(at: pair.now).first { $0.id == founder })
         }

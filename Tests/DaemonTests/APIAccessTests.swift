@@ -156,7 +156,9 @@ struct APIAccessTests {
                 if count == tooMany { break }
             }
             for channel in channels { try? await channel.close() }
-            while (try? await api.ask(.GET, APIPaths.health).status) != 200 { await Task.yield() }
+            while (try? await api.ask(.GET, APIPaths.health).status) != 200 {
+                try await Task.sleep(for: .milliseconds(1))
+            }
         }
     }
 }

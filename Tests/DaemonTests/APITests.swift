@@ -10,7 +10,7 @@ import Testing
 
 @testable import Daemon
 
-@Suite struct APITests {
+@Suite(.timeLimit(.minutes(5))) struct APITests {
     struct Refused: CustomTestStringConvertible, Sendable {
         let method: HTTPMethod
         let path: String
@@ -385,7 +385,7 @@ import Testing
     }
 }
 
-@Suite struct PrometheusTextTests {
+@Suite(.timeLimit(.minutes(5))) struct PrometheusTextTests {
     @Test func `samples of a family stand together, and labels are escaped`() {
         var text = PrometheusText()
         text.add("a", .counter, help: "A.", labels: [("x", "1\"\\\n")], value: 1)
@@ -405,7 +405,7 @@ import Testing
     }
 }
 
-@Suite struct APIDescriptionTests {
+@Suite(.timeLimit(.minutes(5))) struct APIDescriptionTests {
     private func document() throws -> [String: Any] {
         let data = Data(APIDescription.openAPI)
         return try #require(try JSONSerialization.jsonObject(with: data) as? [String: Any])
@@ -474,7 +474,7 @@ import Testing
             1, 1, 1, 1, 1
         )
         (spec.maxAttempts, spec.retainSeconds) = (1, 1)
-        spec.userns = true
+        spec.container.userns = true
         (spec.stdin, spec.terminal) = (true, TerminalView(rows: 1, columns: 1))
         #expect(try SpecView.fieldNames.isSuperset(of: keys(spec)))
         let bodies: [(any KnownFields.Type, String)] = [

@@ -86,7 +86,10 @@ private struct LockOnDisk {
             .acquire([
                 AcquireRequest(task: task, birth: birth, restart: .onNodeLoss, onPartition: .rerun)
             ]))
-        guard let token = lock.tokens[task] else { return }
+        guard let token = lock.tokens[task] else {
+            Issue.record("task \(number) was not granted")
+            return
+        }
         lock.handle(.close(task, token, TaskOutcome(kind: .complete, exit: ExitStatus(code: 0))))
         lock.handle(.collected([birth]))
         // On a busy machine writes would gather, and a large commit makes SQLite's own log grow.

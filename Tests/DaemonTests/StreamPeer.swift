@@ -68,11 +68,13 @@ struct StreamPeer: Sendable {
     }
 
     func counts() async throws -> (all: Int, handshakes: Int) {
-        try await loop.submit { [transport] in transport.incomingCounts }.get()
+        try Task.checkCancellation()
+        return try await loop.submit { [transport] in transport.incomingCounts }.get()
     }
 
     func outgoingCount() async throws -> Int {
-        try await loop.submit { [transport] in transport.outgoingCount }.get()
+        try Task.checkCancellation()
+        return try await loop.submit { [transport] in transport.outgoingCount }.get()
     }
 
     func close() async { await transport.close() }

@@ -77,13 +77,13 @@ struct APIAccessTests {
                 try await stage.client("-N", stage.api, "nodes", "-o", "name").output == "node1\n")
             let run = try await stage.client("-N", stage.api, "run", "echo", "hello")
             #expect(run.code == 125)
-            #expect(run.errors.contains("needs the role submit"), "\(run.errors)")
+            #expect(run.errors.contains("requires the role submit"), "\(run.errors)")
             try await stage.login("submit")
             let ran = try await stage.client("-N", stage.api, "run", "echo", "hello")
             #expect(ran.output == "hello\n", "\(ran.errors)")
             let forget = try await stage.client("-N", stage.api, "nodes", "forget", "node1")
             #expect(forget.code == 1)
-            #expect(forget.errors.contains("needs the role admin"), "\(forget.errors)")
+            #expect(forget.errors.contains("requires the role admin"), "\(forget.errors)")
             try await stage.login("admin")
             let admin = try await stage.client("-N", stage.api, "nodes", "forget", "nobody")
             #expect(admin.errors.contains("there is no node nobody"), "\(admin.errors)")
@@ -94,7 +94,7 @@ struct APIAccessTests {
         }
     }
 
-    @Test func `a token that has expired or was taken back is refused with its reason`()
+    @Test func `a token that has expired or was revoked is refused with its reason`()
         async throws
     {
         try await withStage { stage in
@@ -102,7 +102,7 @@ struct APIAccessTests {
             #expect(try await stage.daemon("api-token", "revoke", name).code == 0)
             let revoked = try await stage.client("-N", stage.api, "nodes")
             #expect(revoked.code == 1)
-            #expect(revoked.errors.contains("was taken back"), "\(revoked.errors)")
+            #expect(revoked.errors.contains("was revoked"), "\(revoked.errors)")
             #expect(try await stage.daemon("api-token", "list").output.contains("revoked"))
             try await stage.login("read", ttl: "20s")
             try await eventually("the token expires") {
@@ -126,7 +126,7 @@ struct APIAccessTests {
             let wrong = try await stage.client(
                 "login", stage.api, "--fingerprint", other, "--token-file", token.file)
             #expect(wrong.code == 1)
-            #expect(wrong.errors.contains("not the one that was named"), "\(wrong.errors)")
+            #expect(wrong.errors.contains("does not match --fingerprint"), "\(wrong.errors)")
             let open = stage.folder.appendingPathComponent("open").path
             _ = FileManager.default.createFile(
                 atPath: open, contents: Data(token.text.utf8),
@@ -138,7 +138,7 @@ struct APIAccessTests {
             try "mga1-nonsense\n".write(toFile: open, atomically: false, encoding: .utf8)
             let unknown = try await stage.client(
                 "login", stage.api, "--fingerprint", token.fingerprint, "--token-file", open)
-            #expect(unknown.errors.contains("does not know the token"), "\(unknown.errors)")
+            #expect(unknown.errors.contains("unknown API token"), "\(unknown.errors)")
             #expect(!FileManager.default.fileExists(atPath: stage.book))
             let unconfirmed = try await Program.run(
                 "/usr/bin/setsid",
@@ -160,7 +160,7 @@ struct APIAccessTests {
             try await stage.node.start(["start"])
             let reply = try await stage.client("-N", stage.api, "nodes")
             #expect(reply.code == 1)
-            #expect(reply.errors.contains("not one that the login trusts"), "\(reply.errors)")
+            #expect(reply.errors.contains("not trusted by the saved login"), "\(reply.errors)")
         }
     }
 

@@ -40,7 +40,7 @@ struct AddressTests {
         async let isStarted: Void = node.start(["start"])
         try await eventually("it waits for its address") {
             let path = node.dataDirectory.path + ".log"
-            return try String(contentsOfFile: path, encoding: .utf8).contains("waits for it")
+            return try String(contentsOfFile: path, encoding: .utf8).contains("waiting for it")
         }
         try await network.setAddress(of: 1, isThere: true)
         try await isStarted

@@ -59,7 +59,7 @@ struct CallTests {
             Row(arguments: [id, "/etc/passwd"], errors: "/etc/passwd", code: 126),
             Row(arguments: ["-u", "whoever", id, "true"], errors: "whoever", code: 125),
             Row(arguments: ["-w", "usr", id, "true"], errors: "exec: --workdir", code: 125),
-            Row(arguments: [id], errors: "give a task and a command", code: 125),
+            Row(arguments: [id], errors: "specify a task and a command", code: 125),
             Row(arguments: ["--what", id, "true"], errors: "--what", code: 125),
             Row(arguments: ["abc", "true"], errors: "abc", code: 125),
             Row(arguments: ["-it", id, "true"], errors: "terminal", code: 125),
@@ -92,7 +92,7 @@ struct CallTests {
             for node in cluster.nodes {
                 _ = try await node.client("wait", id)
                 let late = try await node.client("exec", id, "true")
-                #expect(late.code == 125 && late.errors.contains("does not run"))
+                #expect(late.code == 125 && late.errors.contains("is not running"))
             }
         }
     }

@@ -31,11 +31,11 @@ struct ClientCommandTests {
             arguments: ["run", "-e", "A=b=c", "-e", "U=ü €", "sh", "--", "-c", "echo $A $U"],
             code: 0, output: "b=c ü €\n"),
         Row(arguments: ["run", "--bogus", "true"], code: 125, words: "--bogus"),
-        Row(arguments: ["run"], code: 125, words: "give a command"),
+        Row(arguments: ["run"], code: 125, words: "specify a command"),
         Row(arguments: ["-N", "127.0.0.1:1", "run", "true"], code: 125, words: "daemon start"),
         Row(arguments: ["-N", "nowhere", "nodes"], code: 1, words: "HOST:PORT"),
         Row(arguments: ["status", "ffff0000"], code: 1, words: "no task"),
-        Row(arguments: ["status", ""], code: 1, words: "no task ID"),
+        Row(arguments: ["status", ""], code: 1, words: "not a valid task ID"),
         Row(arguments: ["cancel", "ffff0000"], code: 1, words: "no task"),
         Row(arguments: ["wait", "ffff0000"], code: 125, words: "no task"),
         Row(arguments: ["logs", "-f", "ffff0000"], code: 1, words: "no task"),
@@ -117,7 +117,7 @@ struct ClientCommandTests {
         let result = try await Program.run(
             "/bin/sh", ["-c", head], environment: cluster.nodes[0].environment)
         #expect(result.output == "y\n")
-        #expect(result.errors.contains("the task is told to end"), "\(result.errors)")
+        #expect(result.errors.contains("stopping the task"), "\(result.errors)")
         #expect(try String(contentsOfFile: closed, encoding: .utf8) == "141\n")
         let id = result.errors.split(separator: " ").last.map(String.init) ?? ""
         let ended = try await cluster.nodes[1].client("wait", id.trimmingCharacters(in: .newlines))
@@ -212,9 +212,9 @@ struct ClientCommandTests {
         #expect(short.output == id + "\n", "\(short.errors)")
         let many = try await node.client("status", String(id.prefix(3)))
         #expect(many.code == 1)
-        #expect(many.errors.contains("may mean any of"))
+        #expect(many.errors.contains("is ambiguous"))
         let why = try await node.client("why", id, "-o", "json")
-        #expect(why.output.contains("does not carry the label nowhere=1"))
+        #expect(why.output.contains("does not have the label nowhere=1"))
         #expect(try await node.client("logs", id).output.isEmpty)
         // One that is unknown is told before anybody waits; one more does not keep the others.
         #expect(try await node.client("wait", id, "ffff0000").code == 125)

@@ -26,7 +26,7 @@ struct CloneTests {
             let before = tokens(beats).count
             #expect(result.code == 1)
             for words in [
-                "another daemon with this node's key is alive at \(original.address) since 20",
+                "another daemon with this node's key has been running at \(original.address) since 20",
                 "stop one of the two", "'daemon join' with an empty --data-dir",
             ] {
                 #expect(result.errors.contains(words), "\(result.errors)")
@@ -60,7 +60,7 @@ struct CloneTests {
             await original.signal(SIGCONT)
             let result = try await end
             #expect(result.code == 1)
-            #expect(result.errors.contains("is alive at \(original.address)"), "\(result.errors)")
+            #expect(result.errors.contains("running at \(original.address)"), "\(result.errors)")
             try await eventually("the original is back in its place") {
                 try await cluster.members(seenBy: cluster.nodes[0]).contains {
                     $0.name == original.name && $0.address == original.address

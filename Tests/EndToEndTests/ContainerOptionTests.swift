@@ -142,9 +142,9 @@ struct ContainerOptionTests {
                 let task = try JSONDecoder().decode(TaskView.self, from: Data(text.utf8))
                 #expect(task.usage?.cpuSeconds ?? 0 > 0)
                 #expect(task.usage?.memoryPeak ?? 0 > 0)
-                #expect(try await node.client("status", id).output.contains("processor time"))
+                #expect(try await node.client("status", id).output.contains("CPU time"))
                 let late = try await node.client("stats", id)
-                #expect(late.code == 1 && late.errors.contains("does not run"))
+                #expect(late.code == 1 && late.errors.contains("is not running"))
             }
         }
     }

@@ -63,7 +63,7 @@ struct DaemonLifeTests {
             #expect(code == 0)
             try await expectFailure(
                 Row(
-                    words: "belongs to another cluster",
+                    words: "belong to different clusters",
                     arguments: [
                         "join", node.address, "--token", token, "--data-dir",
                         other.dataDirectory.path, "--bind", other.address, "--profile", "local",
@@ -103,14 +103,14 @@ struct DaemonLifeTests {
                 words: "in use by another daemon",
                 arguments: ["start", "--data-dir", own, "--bind", api[1]]),
             Row(
-                words: "the port is taken",
+                words: "the port is in use",
                 arguments: ["start", "--data-dir", "\(folder)/a", "--bind", node.address]),
-            Row(words: "--api \(api[0]): can't listen", arguments: start("a", "--api", api[0])),
+            Row(words: "--api \(api[0]): could not listen", arguments: start("a", "--api", api[0])),
             Row(
                 words: "only allowed on loopback",
                 arguments: start("a", "--api", "10.0.0.1:80", "--api-insecure-loopback")),
-            Row(words: "holds files", arguments: start("foreign")),
-            Row(words: "is damaged", arguments: start("rotten")),
+            Row(words: "unrelated files", arguments: start("foreign")),
+            Row(words: "is corrupt", arguments: start("rotten")),
             Row(words: "too long", arguments: start(String(repeating: "x", count: 120))),
             Row(words: "no-such-runtime", arguments: start("a", "--runtime", "no-such-runtime")),
             Row(words: "No such file", arguments: start("a", "--config", "/nonexistent")),
@@ -118,7 +118,7 @@ struct DaemonLifeTests {
                 words: "Permission denied", arguments: start("b"),
                 before: ["/usr/bin/setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]),
             Row(
-                words: "its disk is full", arguments: start("small"),
+                words: "the disk is full", arguments: start("small"),
                 before: [
                     "/usr/bin/unshare", "-m", "/bin/sh", "-c",
                     "mount -t tmpfs -o size=1M none \(folder)/small && exec \"$@\"", "sh",
@@ -130,10 +130,18 @@ struct DaemonLifeTests {
                 words: "token is malformed",
                 arguments: ["join", node.address, "--token", "mgp1-x"] + usual(folder, "joiner")),
             Row(
-                words: "no name of a seed",
+                words: "could not resolve any seed",
                 arguments: ["join", "no.such.host.invalid:1", "--token", "mgp1-x"]
                     + usual(folder, "joiner")),
         ]
+    }
+
+    @Test func `only the daemon's user may open its socket`() async throws {
+        try await TestCluster.run(of: 1) { cluster in
+            let socket = cluster.nodes[0].dataDirectory.path + "/api.sock"
+            let attributes = try FileManager.default.attributesOfItem(atPath: socket)
+            #expect(attributes[.posixPermissions] as? Int == 0o600)
+        }
     }
 
     @Test func `a daemon comes back as itself, and its tasks do not notice`() async throws {

@@ -71,8 +71,8 @@ struct DiskTests {
             }
             let log = try String(
                 contentsOfFile: node.dataDirectory.path + ".log", encoding: .utf8)
-            #expect(log.contains("1 row of task can't be read"), "\(log.suffix(2_000))")
-            #expect(log.contains("comes from the other nodes"))
+            #expect(log.contains("dropped 1 row of task"), "\(log.suffix(2_000))")
+            #expect(log.contains("restored from the other nodes"))
         }
     }
 

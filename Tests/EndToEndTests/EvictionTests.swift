@@ -59,7 +59,7 @@ struct EvictionTests {
             let cascade = try await cluster.nodes[1].client(
                 "nodes", "evict", "--cascade", asker.name)
             #expect(cascade.code == 1, "\(cascade.output)")
-            #expect(cascade.errors.contains("would evict that one as well"), "\(cascade.errors)")
+            #expect(cascade.errors.contains("would evict this node too"), "\(cascade.errors)")
 
             // The lock's leader, by another member.
             let leader = try await leader(seenBy: asker)
@@ -70,7 +70,7 @@ struct EvictionTests {
                 try await others[0].client("run", "true").code == 0
             }
             let again = try await others[1].client("nodes", "evict", leader)
-            #expect(again.code == 1 && again.errors.contains("evicted already"), "\(again.errors)")
+            #expect(again.code == 1 && again.errors.contains("already evicted"), "\(again.errors)")
 
             // Without the lock's voters it waits for them.
             try await eventually("three vote again") {
@@ -140,7 +140,7 @@ struct EvictionTests {
         #expect(refused.code != 0)
         #expect(refused.errors.contains("was evicted from its cluster"), "\(refused.errors)")
         let log = try String(contentsOfFile: node.dataDirectory.path + ".log", encoding: .utf8)
-        #expect(log.contains("this node was evicted from its cluster at \(others[0].name)"))
+        #expect(log.contains("this node was evicted from its cluster by \(others[0].name)"))
         #expect(await node.stop() == 0)
         let restart = try await daemon("start", at: node.dataDirectory)
         #expect(restart.code == 1)
@@ -166,7 +166,7 @@ struct EvictionTests {
         try await ghost.start(["start"])
         try await eventually("it is told that it is shut out") {
             try await ghost.client("run", "-d", "true").errors
-                .contains("was evicted from its cluster at \(others[0].name)")
+                .contains("was evicted from its cluster by \(others[0].name)")
         }
         #expect(try await cluster.aliveCount(seenBy: others[0]) == 3)
         await ghost.stop()

@@ -73,8 +73,8 @@ struct ForgetTests {
         #expect(
             refusals.allSatisfy {
                 $0.contains("is alive; stop its daemon")
-                    || $0.contains("\(node.name) is alive in the lock")
-                    || $0.contains("no majority of the lock's voters answers")
+                    || $0.contains("\(node.name) still holds a lease")
+                    || $0.contains("the lock has no quorum")
             }, "\(refusals)")
         let unknown = try await asker.client("nodes", "forget", String(id.prefix(3)))
         #expect(unknown.errors.contains("no node \(id.prefix(3))"), "\(unknown.errors)")

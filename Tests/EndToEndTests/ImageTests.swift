@@ -117,14 +117,14 @@ struct ImageTests {
     }
 
     private static let refusals = [
-        Row("image import /no/such/file box", 1, "no file or directory"),
-        Row("image import /etc/hostname Box", 1, "no name of an image"),
+        Row("image import /no/such/file box", 1, "no such file or directory"),
+        Row("image import /etc/hostname Box", 1, "not a valid image name"),
         Row("image import /etc/hostname box", 1, "the upload is not a tar archive"),
         Row("image pull 127.0.0.1:1/tool", 1, "the registry is unreachable"),
-        Row("image pull UPPER", 1, "names no image in a registry"),
-        Row("image rm nothing", 1, "no image of the name nothing:latest"),
+        Row("image pull UPPER", 1, "not a valid image reference"),
+        Row("image rm nothing", 1, "no image named nothing:latest"),
         Row("run --image nothing true", 125, "image import"),
-        Row("run --image a:b:c true", 125, "a:b:c is no name of an image"),
+        Row("run --image a:b:c true", 125, "a:b:c is not a valid image name"),
         Row("run --pull never --image nothing true", 125, "image pull nothing"),
         Row("run --pull always true", 125, "--pull needs an image"),
         Row("run --pull often --image box true", 125, "missing"),

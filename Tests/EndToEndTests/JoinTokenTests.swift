@@ -28,7 +28,7 @@ struct JoinTokenTests {
             ])
     }
 
-    @Test func `a token for one machine lets one in, and one that was taken back lets none in`()
+    @Test func `a token for one machine lets one in, and one that was revoked lets none in`()
         async throws
     {
         try await TestCluster.run(of: 1) { cluster in
@@ -44,13 +44,13 @@ struct JoinTokenTests {
             try await second.start(["join", maker.address, "--token", single])
             let late = try await join(second, single, in: cluster)
             #expect(late.code == 1)
-            #expect(late.errors.contains("as many nodes as it may"), "\(late.errors)")
+            #expect(late.errors.contains("has no uses left"), "\(late.errors)")
 
             let leaked = try await token(of: maker).output.trimmingCharacters(in: .newlines)
             _ = try await token("revoke", leaked, of: maker)
             let refused = try await join(second, leaked, in: cluster)
             #expect(refused.code == 1)
-            #expect(refused.errors.contains("was taken back"), "\(refused.errors)")
+            #expect(refused.errors.contains("was revoked"), "\(refused.errors)")
             let list = try await token("list", of: maker).output
             #expect(list.contains("1 of 1") && list.contains("used up"))
             #expect(list.contains("revoked") && !list.contains("mgp1-"))

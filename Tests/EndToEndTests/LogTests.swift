@@ -33,7 +33,7 @@ struct LogTests {
             let past = try await node.client("logs", "-f", "--until", "1h", id)
             #expect(past.code == 0 && past.output == "", "\(past.errors)")
             let bad = try await node.client("logs", "--since", "soon", id)
-            #expect(bad.code == 1 && bad.errors.contains("is no time"), "\(bad.errors)")
+            #expect(bad.code == 1 && bad.errors.contains("is not a valid time"), "\(bad.errors)")
             // A program that never pauses keeps nobody who does not follow it.
             let fast = try await submit("exec yes", to: node)
             try await eventually("the last lines of a fast program") {
@@ -106,7 +106,8 @@ struct LogTests {
                 try await eventually("\(node.name) reads a copy") {
                     let logs = try await node.client("logs", id)
                     return logs.code == 0 && logs.output == "first\nlast\n"
-                        && logs.errors.contains("bad\n") && logs.errors.contains("does not answer")
+                        && logs.errors.contains("bad\n")
+                        && logs.errors.contains("is not responding")
                 }
             }
             let followed = try await others[0].client("logs", "-f", "--stdout", id)

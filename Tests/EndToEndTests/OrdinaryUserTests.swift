@@ -44,7 +44,7 @@ struct OrdinaryUserTests {
                 (["--pids", "9"], "can't limit memory"),
                 (["--disk", "1M"], "project quotas"), (["--userns"], "--userns"),
             ]
-            if kind == .alone { wishes.append((["--user", "nobody"], "no other users")) }
+            if kind == .alone { wishes.append((["--user", "nobody"], "no subordinate UIDs")) }
             for (wish, word) in wishes {
                 let id = try await submit(wish + ["true"], to: node)
                 let why = try await node.client("why", id)

@@ -113,14 +113,14 @@ struct PolicyTests {
         let errors = cluster.folder.appendingPathComponent("errors").path
         let script =
             "\(Program.path("client")) run --ack 1 true 2> \(errors) & "
-            + "timeout 60 sh -c \"until grep -q 'no node has taken the task' \(errors); "
+            + "timeout 60 sh -c \"until grep -q 'no node has claimed the task' \(errors); "
             + "do sleep 0.05; done\"; "
             + "kill -TERM $!; wait $!"
         let left = try await Program.run(
             "/bin/sh", ["-c", script], environment: cluster.nodes[0].environment)
         let words = try String(contentsOfFile: errors, encoding: .utf8)
         #expect(left.code == 143, "\(words)")
-        #expect(words.contains("the cancel is noted"), "\(words)")
+        #expect(words.contains("the cancellation is recorded"), "\(words)")
         return try #require(words.split(whereSeparator: \.isWhitespace).last.map(String.init))
     }
 }

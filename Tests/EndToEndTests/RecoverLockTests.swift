@@ -12,7 +12,7 @@ struct RecoverLockTests {
             try await eventually("all three vote") { try await voters(in: cluster) == 3 }
             let early = try await recover(last)
             #expect(early.code == 1)
-            #expect(early.errors.contains("in reach"), "\(early.errors)")
+            #expect(early.errors.contains("reachable"), "\(early.errors)")
 
             for node in cluster.nodes.dropFirst() { await node.kill() }
             let submitted = try await last.client("run", "-d", "--ack", "1", "true")

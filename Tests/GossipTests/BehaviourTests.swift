@@ -416,9 +416,8 @@ import Testing
     @Test func `views larger than a frame travel in pages, ancestors first`() throws {
         let network = VirtualNetwork(seed: 16, count: 3)
         try network.form()
-        guard var membership = network.machines[0].membership, let ring = membership.ring else {
-            return
-        }
+        var membership = try #require(network.machines[0].membership)
+        let ring = try #require(membership.ring)
         // Many members that only exist as certified statements.
         var admitted: [Admission] = []
         for number in 0..<4_000 {

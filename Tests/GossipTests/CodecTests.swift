@@ -72,11 +72,13 @@ enum Samples {
         #expect(try GossipMessage(decoding: bytes).encoded == bytes)
     }
 
-    @Test(arguments: Samples.messages.indices)
+    // The payload for others is the rest of the message, whatever its length.
+    @Test(
+        arguments: Samples.messages.indices.filter {
+            if case .application = Samples.messages[$0] { false } else { true }
+        })
     func `a message that is cut off is refused`(index: Int) {
         let message = Samples.messages[index]
-        // The payload for others is the rest of the message, whatever its length.
-        if case .application = message { return }
         let bytes = message.encoded
         for count in bytes.indices {
             #expect(throws: CodecError.self) {

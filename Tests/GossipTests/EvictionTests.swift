@@ -187,7 +187,10 @@ import Testing
         network.kill(2)
         let admission = try #require(
             network.machines[0].membership?.ring?.chain(of: network.id(2)).last)
-        guard case .put(let space, let key, _) = MembershipRows.admission(admission) else { return }
+        guard case .put(let space, let key, _) = MembershipRows.admission(admission) else {
+            Issue.record("an admission is not stored as a row")
+            return
+        }
         try #require(network.machines[2].disk[space]?[key] != nil)
         network.store([.delete(space, key: key)], 2)
         try network.start(2)

@@ -39,7 +39,10 @@ import Testing
     }
 
     private func tellOldView(of teller: Int, to other: Int, in network: VirtualNetwork) {
-        guard var membership = network.machines[teller].membership else { return }
+        guard var membership = network.machines[teller].membership else {
+            Issue.record("machine \(teller) is not running")
+            return
+        }
         let target = network.id(other)
         var frames: [[UInt8]] = []
         membership.sendView(to: target, wantsReply: true) { effect in

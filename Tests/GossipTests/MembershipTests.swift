@@ -220,7 +220,7 @@ import Testing
     @Test func `a stranger gets no answer`() throws {
         let bench = GossipBench(seed: 16)
         try bench.form(2)
-        guard let cluster = bench.nodes[address(1)]?.clusterID else { return }
+        let cluster = try #require(bench.nodes[address(1)]?.clusterID)
         let stranger = GossipBench.key(99)
         let bytes = Envelope.seal(
             GossipMessage.ping(number: 1, view: 0, []).encoded, by: stranger, boot: BootID(1),

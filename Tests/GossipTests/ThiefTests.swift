@@ -67,9 +67,8 @@ import Testing
     @Test func `nobody says for another one that it is alive, or leaves`() throws {
         let (network, boot) = try clusterWithThief(seed: 4, count: 3)
         let before = network.machines[0].membership?.members
-        guard var alive = network.machines[1].membership?.own,
-            let cluster = network.machines[0].membership?.clusterID
-        else { return }
+        var alive = try #require(network.machines[1].membership?.own)
+        let cluster = try #require(network.machines[0].membership?.clusterID)
         alive.incarnation += 1
         alive.address = VirtualNetwork.address(2)
         alive.signature = network.machines[2].key.sign(alive.statement(in: cluster))
@@ -270,7 +269,7 @@ import Testing
         let network = VirtualNetwork(seed: 14, count: 2)
         try network.form()
         var random = SeededGenerator(seed: 1)
-        guard let cluster = network.machines[0].membership?.clusterID else { return }
+        let cluster = try #require(network.machines[0].membership?.clusterID)
         for round in 0..<5_000 {
             var bytes = (0..<Int(random.next() % 300)).map { _ in
                 UInt8(truncatingIfNeeded: random.next())
@@ -292,7 +291,7 @@ import Testing
     @Test func `a member that says any bytes at all makes nobody trap`() throws {
         let (network, boot) = try clusterWithThief(seed: 15, count: 3)
         var random = SeededGenerator(seed: 2)
-        guard let cluster = network.machines[0].membership?.clusterID else { return }
+        let cluster = try #require(network.machines[0].membership?.clusterID)
         for counter in 0..<8_000 as Range<UInt64> {
             var payload = Samples.messages[Int(random.next() % UInt64(Samples.messages.count))]
                 .encoded

@@ -91,6 +91,7 @@ import Testing
     @Test func `the first close stands`() {
         var driver = table()
         guard case .granted(let token, _) = driver.apply([acquire(1)], of: node).first else {
+            Issue.record("the task was not granted")
             return
         }
         let complete = TaskOutcome(kind: .complete, exit: ExitStatus(code: 0))
@@ -106,6 +107,7 @@ import Testing
     @Test func `a held task can't be closed by anybody else`() {
         var driver = table()
         guard case .granted(let token, _) = driver.apply([acquire(1)], of: node).first else {
+            Issue.record("the task was not granted")
             return
         }
         let canceled = TaskOutcome(kind: .canceled)
@@ -118,6 +120,7 @@ import Testing
     @Test func `a released task rests as long as its holder asked`() {
         var driver = table()
         guard case .granted(let token, _) = driver.apply([acquire(1)], of: node).first else {
+            Issue.record("the task was not granted")
             return
         }
         driver.apply(
@@ -141,7 +144,10 @@ import Testing
                 case .granted(let token, _) = driver.apply(
                     [acquire(1, restart: restart, onPartition: partition)], of: node
                 ).first
-            else { return }
+            else {
+                Issue.record("the task was not granted")
+                return
+            }
             driver.apply([.expireSession(SessionID(1))], of: .none)
             let result = driver.apply([acquire(2)], of: other).first
             switch (restart, partition) {
@@ -168,6 +174,7 @@ import Testing
         var driver = table()
         let second = TaskID(Wide128(high: 8, low: 8))
         guard case .granted(let token, _) = driver.apply([acquire(1)], of: node).first else {
+            Issue.record("the task was not granted")
             return
         }
         driver.apply(
@@ -247,6 +254,7 @@ import Testing
     @Test func `a collected task is never granted again`() {
         var driver = table()
         guard case .granted(let token, _) = driver.apply([acquire(1)], of: node).first else {
+            Issue.record("the task was not granted")
             return
         }
         driver.apply([.close(task, token, TaskOutcome(kind: .complete), birth: nil)], of: node)

@@ -37,7 +37,8 @@ enum Chromium {
 @Suite(
     .enabled(
         if: Chromium.path != nil,
-        "chromium is not installed: NOBODY HAS LOOKED AT THE REPORTS' PAGES"))
+        "chromium is not installed: NOBODY HAS LOOKED AT THE REPORTS' PAGES"),
+    .timeLimit(.minutes(20)))
 struct ReportPageTests {
     /// Measures boxes, and says in an attribute of the page what is not where it should be.
     private static let check = """
