@@ -10,7 +10,7 @@ package enum ControlAPIDecoders {
         json(APITokenView.self),
         json(AccessView.self),
         json(AttemptView.self),
-        json(CallFrame.self),
+        json(ExecSessionFrame.self),
         json(ErrorBody.self),
         json(ErrorBody.Content.self),
         json(EvictRequest.self),

@@ -7,7 +7,7 @@ package enum LockDecoders {
         ByteDecoder(AcquireRequest.self),
         ByteDecoder(BirthIntervals.self),
         ByteDecoder(LockEntryPayload.self),
-        ByteDecoder(LockFloor.self),
+        ByteDecoder(CommitWatermark.self),
         ByteDecoder(LockGenerationRow.self),
         ByteDecoder(LockMessage.self),
         ByteDecoder(LockOperation.self),

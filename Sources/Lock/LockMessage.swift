@@ -27,7 +27,7 @@ indirect enum LockMessage: Hashable, Sendable {
     /// From the leader: you have no vote any more, and may go.
     case departed
     /// The log is committed up to there at least: a voter has signed it.
-    case floor(LockFloor)
+    case floor(CommitWatermark)
     /// Tell me the highest floor that you know, and how far your log goes: I have just started.
     case askFloor
     /// My own log goes so far, committed or not, and I vote. Earlier versions pass it over.
@@ -171,7 +171,7 @@ extension LockMessage: WireCodable {
             return .renewalRefused(session, number: try reader.varint())
         case 8: return .leaving
         case 9: return .departed
-        case 11: return .floor(try LockFloor(from: &reader))
+        case 11: return .floor(try CommitWatermark(from: &reader))
         case 12:
             for _ in 0..<questionPaddingBytes where try reader.byte() != 0 { throw .notCanonical }
             return .askFloor

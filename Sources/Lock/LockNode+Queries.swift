@@ -44,7 +44,7 @@ extension LockNode {
     /// Why an operator may not force a new quorum here.
     ///
     /// The recovery poll can still refuse it.
-    package func hindranceToRecovery(at now: Instant) -> LockRecoveryHindrance? {
+    package func hindranceToRecovery(at now: Instant) -> RecoveryRefusal? {
         recovery.refusal(view: view, isPermanentNonVoter: isForsworn, isBehind: isBehind, at: now)
     }
 

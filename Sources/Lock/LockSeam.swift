@@ -35,9 +35,9 @@ package enum LockEvent: Sendable {
     /// The node is not going to leave after all.
     case stay
     /// The node has signed what `signFloor` asked for.
-    case floorSigned(LockFloor)
+    case floorSigned(CommitWatermark)
     /// The signature that `checkFloor` asked about is its signer's.
-    case floorChecked(LockFloor)
+    case floorChecked(CommitWatermark)
     /// A majority of the voters is lost for good: begin a new generation of the lock here, with what
     /// this node knows; answered by `generationBegan` or `recoveryRefused`.
     case recover(LockRecovery)
@@ -89,17 +89,17 @@ package enum LockEffect: Sendable {
     /// The log or a snapshot holds what this version can't read: the node has no part in the lock
     /// any more, but as a client.
     case logUnreadable
-    /// Sign `LockFloor.statement` of this mark with the node's key; answered by `floorSigned`.
+    /// Sign `CommitWatermark.statement` of this mark with the node's key; answered by `floorSigned`.
     case signFloor(FencingToken)
     /// Check the signature; answered by `floorChecked` if it is good.
-    indirect case checkFloor(LockFloor)
+    indirect case checkFloor(CommitWatermark)
     /// This voter's log lacks committed entries, as if its disk had been restored from a copy: it
     /// does not lead until another voter has brought it up to date.
     case logBehind
     /// The lock has begun anew, here or elsewhere, and this node belongs to it: open a session.
     case generationBegan(UInt32)
     /// No new generation, and why not.
-    case recoveryRefused(LockRecoveryHindrance)
+    case recoveryRefused(RecoveryRefusal)
     /// This member leads another lock than this node's, one of a later generation; whether this node
     /// gives up its own.
     case otherLock(NodeID, generation: UInt32, isEntered: Bool)

@@ -47,7 +47,7 @@ package final class ContainerRunner: @unchecked Sendable {
     }
 
     var entries: [ContainerID: Entry] = [:]
-    var calls: [CallKey: OpenSession] = [:]
+    var calls: [ExecSessionKey: OpenSession] = [:]
     var inputs: [ContainerID: SessionPump] = [:]
     /// Numbers are not used again by a later daemon: a runtime that an earlier one called may yet write.
     var lastSessionNumber = UInt64.random(in: 0..<1 << 30)
@@ -74,7 +74,7 @@ package final class ContainerRunner: @unchecked Sendable {
         configuration: RunnerConfiguration, images: ImageStore? = nil
     ) throws(RunnerError) {
         self.configuration = configuration
-        cgroups = Cgroups(isRoot: configuration.ordinaryUser == nil)
+        cgroups = Cgroups(isRoot: configuration.rootlessUser == nil)
         bundles = try BundleWriter(configuration: configuration, cgroups: cgroups)
         guardian = Guard(
             program: configuration.guardProgram, socket: "\(configuration.runDirectory)/guard.sock")
@@ -89,7 +89,7 @@ package final class ContainerRunner: @unchecked Sendable {
         trash = Trash(directory: "\(configuration.dataDirectory)/layers/trash")
         quota = DiskQuota(
             directory: "\(configuration.dataDirectory)/layers",
-            isRoot: configuration.ordinaryUser == nil)
+            isRoot: configuration.rootlessUser == nil)
         if let images {
             self.images = images
         } else {
@@ -132,7 +132,7 @@ package final class ContainerRunner: @unchecked Sendable {
     package var limitsResources: Bool { cgroups.isUsable }
 
     /// Whose node it is, when it is not root's.
-    package var ordinaryUser: OrdinaryUser? { configuration.ordinaryUser }
+    package var rootlessUser: RootlessUser? { configuration.rootlessUser }
 
     /// The root file system of tasks without an image; builds it unless it is up to date.
     ///
@@ -198,7 +198,7 @@ package final class ContainerRunner: @unchecked Sendable {
         let directory = configuration.runDirectory
         guard rmdir("\(directory)/bundles") == 0 else { return }
         for name in ["/calls", "/exits", "/runtime"] { rmdir(directory + name) }
-        if configuration.ordinaryUser != nil { unlink(OrdinaryUser.mark(in: directory)) }
+        if configuration.rootlessUser != nil { unlink(RootlessUser.mark(in: directory)) }
         rmdir(directory)
     }
 

@@ -36,10 +36,10 @@ package struct RunnerConfiguration: Sendable {
     var logUnreadSizeBytesMax: UInt64 = 1 << 30
 
     /// Whose node it is, when it is not root's.
-    package var ordinaryUser = OrdinaryUser.current
+    package var rootlessUser = RootlessUser.current
 
     /// How long nobody may ask for anything before a call ends by itself.
-    var callSilenceMax = CallCommand.silenceMax
+    var callSilenceMax = ExecSessionCommand.silenceMax
 
     /// How long the runtime may take to make a container; one that takes longer is as good as hung.
     var makeTimeMax = Spawner.stepTimeMax
@@ -91,7 +91,7 @@ package struct RunnerConfiguration: Sendable {
 
     /// Where the containers of a data directory keep what a reboot may wipe out.
     package static func runDirectory(for dataDirectory: String) -> String {
-        OrdinaryUser.current == nil
+        RootlessUser.current == nil
             ? "/run/magpie/\(hash(Files.realPath(dataDirectory)))"
             : ordinaryRunDirectory(for: dataDirectory)
     }
@@ -113,7 +113,7 @@ package struct RunnerConfiguration: Sendable {
 
     /// The name of the node's control group; for root's node that of its directory below `/run`, too.
     var groupName: String {
-        guard ordinaryUser == nil else {
+        guard rootlessUser == nil else {
             return RunnerConfiguration.hash(Files.realPath(dataDirectory))
         }
         return runDirectory.split(separator: "/").last.map(String.init) ?? "node"

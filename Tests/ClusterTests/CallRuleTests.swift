@@ -6,7 +6,7 @@ import Testing
 /// Calls at the node whose client makes them.
 @Suite struct CallRuleTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
-    private static let program = CallTarget.program(CallProgram(command: ["ls"]))
+    private static let program = ExecSessionTarget.program(ExecProgram(command: ["ls"]))
 
     private func running() throws -> (rig: NodeRig, id: ContainerID) {
         var rig = try NodeRig()
@@ -46,7 +46,7 @@ import Testing
         var (rig, id) = try running()
         let unknown = rig.ask(.openCall(TaskID(Wide128(high: 1, low: 1)), Self.program))
         #expect(rig.refusal(of: unknown)?.code == .notFound)
-        let empty = rig.ask(.openCall(Self.task, .program(CallProgram(command: []))))
+        let empty = rig.ask(.openCall(Self.task, .program(ExecProgram(command: []))))
         #expect(rig.refusal(of: empty)?.code == .invalid)
         rig.step(.container(id, .exited(ExitStatus(code: 0))))
         let late = rig.ask(.openCall(Self.task, Self.program))

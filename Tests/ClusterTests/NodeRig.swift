@@ -36,7 +36,10 @@ struct NodeRig {
     /// When the guard is to end what hangs on the lease, as it was last told in this life.
     private(set) var guardDeadline: Instant?
     private(set) var called:
-        [(id: CallQueryID, container: ContainerID, key: CallKey, command: CallCommand)] = []
+        [(
+            id: CallQueryID, container: ContainerID, key: ExecSessionKey,
+            command: ExecSessionCommand
+        )] = []
 
     init(
         policy: StealPolicy = .none, mutation: NodeMutation? = nil, writesMax: Int = .max,

@@ -40,7 +40,7 @@ import Testing
         #expect(try Quantities.volume("/\u{301}a:/\u{301}b:ro").target == "/\u{301}b")
         #expect(throws: InvalidInput.self) { try Quantities.volume("/a/../\u{301}b:/c") }
         #expect("A=\u{301}b=c".keyAndValue?.value == "\u{301}b=c")
-        #expect(TaskChoice(labels: ["k"]).contains(name: nil, labels: ["k=\u{301}"]))
+        #expect(TaskFilter(labels: ["k"]).contains(name: nil, labels: ["k=\u{301}"]))
         var request = ExecRequest(command: ["a"])
         request.environment = ["A=\u{301}"]
         #expect(try request.program().environment == ["A=\u{301}"])

@@ -7,8 +7,8 @@ import Testing
     @Test(arguments: [
         ("a", true), ("Nightly-2.build_7", true), ("7z", true), ("", false), ("-a", false),
         (".a", false), ("a b", false), ("a/b", false), ("ä", false),
-        (String(repeating: "x", count: TaskChoice.nameSizeBytesMax), true),
-        (String(repeating: "x", count: TaskChoice.nameSizeBytesMax + 1), false),
+        (String(repeating: "x", count: TaskFilter.nameSizeBytesMax), true),
+        (String(repeating: "x", count: TaskFilter.nameSizeBytesMax + 1), false),
     ])
     func `a name is one word that no shell and no path reads anything into`(
         name: String, isGood: Bool
@@ -24,10 +24,10 @@ import Testing
             view.labels = labels
             return try view.spec()
         }
-        let most = (0..<TaskChoice.labelCountMax).map { "k\($0)=v" }
+        let most = (0..<TaskFilter.labelCountMax).map { "k\($0)=v" }
         #expect(try spec(most).labels == most)
         #expect(throws: InvalidInput.self) { try spec(most + ["one=more"]) }
-        let longest = "k=" + String(repeating: "x", count: TaskChoice.labelSizeBytesMax - 2)
+        let longest = "k=" + String(repeating: "x", count: TaskFilter.labelSizeBytesMax - 2)
         #expect(try spec([longest]).labels == [longest])
         for labels in [[longest + "x"], ["k"], ["=v"], ["k=a", "k=b"], ["k=a\nb"]] {
             #expect(throws: InvalidInput.self) { try spec(labels) }
@@ -35,20 +35,20 @@ import Testing
     }
 
     @Test(arguments: [
-        (TaskChoice(), true), (TaskChoice(names: ["b", "a"]), true),
-        (TaskChoice(names: ["b"]), false),
-        (TaskChoice(labels: ["team=x"]), true), (TaskChoice(labels: ["team"]), true),
-        (TaskChoice(labels: ["team=x", "run"]), true), (TaskChoice(labels: ["team=y"]), false),
-        (TaskChoice(labels: ["tea"]), false), (TaskChoice(names: ["a"], labels: ["gone"]), false),
+        (TaskFilter(), true), (TaskFilter(names: ["b", "a"]), true),
+        (TaskFilter(names: ["b"]), false),
+        (TaskFilter(labels: ["team=x"]), true), (TaskFilter(labels: ["team"]), true),
+        (TaskFilter(labels: ["team=x", "run"]), true), (TaskFilter(labels: ["team=y"]), false),
+        (TaskFilter(labels: ["tea"]), false), (TaskFilter(names: ["a"], labels: ["gone"]), false),
     ])
-    func `a choice takes any of its names, and all of its labels`(choice: TaskChoice, isMeant: Bool)
+    func `a choice takes any of its names, and all of its labels`(choice: TaskFilter, isMeant: Bool)
     {
         #expect(choice.contains(name: "a", labels: ["team=x", "run=7"]) == isMeant)
     }
 
     @Test func `who has no name is not meant by one`() {
-        #expect(!TaskChoice(names: ["a"]).contains(name: nil, labels: []))
-        #expect(TaskChoice().contains(name: nil, labels: []))
+        #expect(!TaskFilter(names: ["a"]).contains(name: nil, labels: []))
+        #expect(TaskFilter().contains(name: nil, labels: []))
     }
 
     /// A spec in which nothing is as usual.

@@ -94,7 +94,8 @@ import Testing
             code: "invalid", words: "end:"),
         Refused(
             method: .POST, path: "/v1/calls/\(someCall)/input?at=0",
-            body: String(repeating: "x", count: CallCommand.chunkSizeBytesMax + 1), status: 400,
+            body: String(repeating: "x", count: ExecSessionCommand.chunkSizeBytesMax + 1),
+            status: 400,
             code: "invalid", words: "64 KiB"),
         Refused(
             method: .POST, path: "/v1/tasks",
@@ -486,9 +487,9 @@ import Testing
         for (body, name) in bodies { #expect(try body.fieldNames == schema(name), "\(name)") }
         #expect(
             try keys(
-                CallFrame(
+                ExecSessionFrame(
                     call: "c", inputAt: 0, stream: "stdout", data: Data(), exitCode: 0,
-                    failure: "f")) == schema("CallFrame"))
+                    failure: "f")) == schema("ExecSessionFrame"))
         #expect(try keys(InputView(taken: 1)) == schema("Input"))
         #expect(try keys(TerminalView(rows: 1, columns: 1)) == schema("Terminal"))
         #expect(try keys(SubmitRequest(id: "i", spec: spec, ack: "1")) == schema("Submit"))

@@ -11,15 +11,15 @@ import Testing
 @Suite(.timeLimit(.minutes(1)))
 struct CallOutputTests {
     @Test func `a program is not given up while its client takes nothing`() async throws {
-        let sent = (0..<3 * CallCommand.chunkSizeBytesMax).map {
+        let sent = (0..<3 * ExecSessionCommand.chunkSizeBytesMax).map {
             UInt8(truncatingIfNeeded: $0 / 251)
         }
-        let program = Mutex(CallOutputBuffer())
+        let program = Mutex(ExecOutputBuffer())
         program.withLock { $0.append(sent, of: .stdout) }
-        let (questions, asked) = AsyncStream<CallCommand>.makeStream()
+        let (questions, asked) = AsyncStream<ExecSessionCommand>.makeStream()
         var question = questions.makeAsyncIterator()
-        var lines = FrameLines<CallFrame>()
-        var frames: [CallFrame] = []
+        var lines = FrameLines<ExecSessionFrame>()
+        var frames: [ExecSessionFrame] = []
         try await APIServer.passOutput(presenceInterval: .zero) { command in
             asked.yield(command)
             guard case .read(let place, _) = command,

@@ -48,16 +48,16 @@ import Testing
     @Test func `an ordinary user is told what is lost, and what to install`() {
         var machine = healthy
         machine.cgroups = .none
-        machine.ordinaryUser = Doctor.UserRights(userCount: 65_537)
+        machine.rootlessUser = Doctor.RootlessStatus(userCount: 65_537)
         let lost = ["warning limits", "warning disk limits", "warning --userns"]
         #expect(bad(machine) == lost)
-        machine.ordinaryUser?.remedy = "apt-get install uidmap"
-        machine.ordinaryUser?.mustLinger = "maria"
+        machine.rootlessUser?.remedy = "apt-get install uidmap"
+        machine.rootlessUser?.mustLinger = "maria"
         #expect(bad(machine) == ["warning users", "warning logging out"] + lost)
         let said = Doctor.examine(machine).map(\.message).joined(separator: "\n")
         #expect(said.contains("apt-get install uidmap"))
         #expect(said.contains("loginctl enable-linger maria"))
-        machine.ordinaryUser?.obstacle = "user namespaces are switched off"
+        machine.rootlessUser?.obstacle = "user namespaces are switched off"
         #expect(bad(machine).first == "error rights")
     }
 

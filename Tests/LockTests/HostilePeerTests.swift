@@ -202,7 +202,7 @@ import Testing
         ] {
             let bench = LockBench(seed: 6)
             bench.found(5)
-            let lie = LockFloor(
+            let lie = CommitWatermark(
                 mark: FencingToken(generation: 1, index: 1_000), signer: LockBench.id(signer),
                 signature: signature)
             bench.step(4, .received(LockMessage.floor(lie).encoded, from: LockBench.id(5)))
@@ -215,7 +215,7 @@ import Testing
         func floor(by signer: Int, _ signature: [UInt8] = LockBench.signature) -> [UInt8] {
             let mark = FencingToken(generation: 1, index: 1_000)
             return LockMessage.floor(
-                LockFloor(mark: mark, signer: LockBench.id(signer), signature: signature)
+                CommitWatermark(mark: mark, signer: LockBench.id(signer), signature: signature)
             ).encoded
         }
         let bench = LockBench(seed: 6)
@@ -248,7 +248,7 @@ import Testing
         let known = bench.machines[4]?.node?.rollback.watermark
         #expect(known != nil)
         for mark in [FencingToken(generation: 2, index: 1_000), .init(generation: 1, index: 1)] {
-            let other = LockFloor(
+            let other = CommitWatermark(
                 mark: mark, signer: LockBench.id(2), signature: LockBench.signature)
             bench.step(4, .received(LockMessage.floor(other).encoded, from: LockBench.id(2)))
             bench.step(4, .floorChecked(other))
@@ -263,14 +263,14 @@ import Testing
     @Test func `a signature is as long as its bound, and not a byte longer`() throws {
         func floor(_ count: Int) -> LockMessage {
             .floor(
-                LockFloor(
+                CommitWatermark(
                     mark: FencingToken(generation: 1, index: 1), signer: LockBench.id(1),
                     signature: Array(repeating: 1, count: count)))
         }
-        let longest = floor(LockFloor.signatureSizeBytesMax)
+        let longest = floor(CommitWatermark.signatureSizeBytesMax)
         #expect(try LockMessage(decoding: longest.encoded) == longest)
         #expect(throws: CodecError.self) {
-            try LockMessage(decoding: floor(LockFloor.signatureSizeBytesMax + 1).encoded)
+            try LockMessage(decoding: floor(CommitWatermark.signatureSizeBytesMax + 1).encoded)
         }
     }
 

@@ -20,7 +20,7 @@ struct BenchRecord {
     var generations: [Int: UInt32] = [:]
     var recoveriesRefused = 0
     /// Why a machine did not begin the lock anew, as it said last.
-    var hindrances: [Int: LockRecoveryHindrance] = [:]
+    var hindrances: [Int: RecoveryRefusal] = [:]
     /// Machines that have found another lock than theirs, and whether they gave up their own.
     var otherLocks: [Int: Bool] = [:]
     /// How often a leader has asked for what is collected.
@@ -116,7 +116,7 @@ extension LockBench {
             record.generations[machine.number] = generation
             if opensSessions { openSession(machine.number) }
         case .signFloor(let mark):
-            let floor = LockFloor(
+            let floor = CommitWatermark(
                 mark: mark, signer: LockBench.id(machine.number), signature: LockBench.signature)
             step(machine.number, .floorSigned(floor))
         case .checkFloor(let floor):

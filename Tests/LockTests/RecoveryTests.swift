@@ -263,7 +263,7 @@ import Testing
         #expect(LockRecovery().generation(upTo: 9) == 0)
     }
 
-    private func hindrance(_ number: Int, in bench: LockBench) -> LockRecoveryHindrance? {
+    private func hindrance(_ number: Int, in bench: LockBench) -> RecoveryRefusal? {
         guard let machine = bench.machines[number] else { return nil }
         return machine.node?.hindranceToRecovery(at: machine.local(bench.now))
     }

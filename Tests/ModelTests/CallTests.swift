@@ -4,8 +4,8 @@ import Testing
 /// What waits in a call, at its bounds and one past them, and what calls are on the wire.
 @Suite struct CallTests {
     @Test func `output is handed over in order, and again until it is confirmed`() throws {
-        var buffer = CallOutputBuffer()
-        func read(_ place: UInt64) -> (runs: [CallOutput], next: UInt64)? {
+        var buffer = ExecOutputBuffer()
+        func read(_ place: UInt64) -> (runs: [ExecSessionOutput], next: UInt64)? {
             buffer.read(from: place)
         }
         buffer.append(Array("ab".utf8), of: .stdout)
@@ -15,13 +15,13 @@ import Testing
             let found = try #require(read(0))
             #expect(
                 found.runs == [
-                    CallOutput(stream: .stdout, bytes: Array("ab".utf8)),
-                    CallOutput(stream: .stderr, bytes: Array("cd".utf8)),
+                    ExecSessionOutput(stream: .stdout, bytes: Array("ab".utf8)),
+                    ExecSessionOutput(stream: .stderr, bytes: Array("cd".utf8)),
                 ])
             #expect(found.next == 4)
         }
         let rest = try #require(read(3))
-        #expect(rest.runs == [CallOutput(stream: .stderr, bytes: Array("d".utf8))])
+        #expect(rest.runs == [ExecSessionOutput(stream: .stderr, bytes: Array("d".utf8))])
         #expect(read(2) == nil, "what was confirmed is forgotten")
         #expect(read(5) == nil, "nothing is there yet")
         let nothing = try #require(read(4))
@@ -29,33 +29,33 @@ import Testing
     }
 
     @Test func `output waits up to its bound, and not one byte more`() throws {
-        var buffer = CallOutputBuffer()
-        let most = CallOutputBuffer.sizeBytesMax
+        var buffer = ExecOutputBuffer()
+        let most = ExecOutputBuffer.sizeBytesMax
         buffer.append(Array(repeating: 1, count: most), of: .stdout)
         #expect(buffer.room == 0)
         buffer.append([2], of: .stdout)
         #expect(buffer.end == UInt64(most))
         var place: UInt64 = 0
         while let (runs, next) = buffer.read(from: place), !runs.isEmpty {
-            #expect(next - place == UInt64(CallCommand.chunkSizeBytesMax))
+            #expect(next - place == UInt64(ExecSessionCommand.chunkSizeBytesMax))
             place = next
         }
         #expect(place == UInt64(most) && buffer.room == most)
     }
 
     @Test func `a program that changes streams all the time waits sooner`() {
-        var buffer = CallOutputBuffer()
-        for index in 0..<CallOutputBuffer.runsMax {
+        var buffer = ExecOutputBuffer()
+        for index in 0..<ExecOutputBuffer.runsMax {
             #expect(buffer.room > 0)
             buffer.append([0], of: index.isMultiple(of: 2) ? .stdout : .stderr)
         }
         #expect(buffer.room == 0)
         buffer.append([0], of: .stdout)
-        #expect(buffer.end == UInt64(CallOutputBuffer.runsMax))
+        #expect(buffer.end == UInt64(ExecOutputBuffer.runsMax))
     }
 
     @Test func `input that comes again changes nothing, and none is passed over`() {
-        var buffer = CallInputBuffer()
+        var buffer = ExecInputBuffer()
         func take(_ bytes: [UInt8], _ place: UInt64, _ isEnd: Bool) -> Bool {
             buffer.take(bytes, at: place, isEnd: isEnd)
         }
@@ -74,11 +74,11 @@ import Testing
     }
 
     @Test func `input waits up to its bound, and its end with it`() {
-        var buffer = CallInputBuffer()
+        var buffer = ExecInputBuffer()
         func take(_ bytes: [UInt8], _ place: UInt64, _ isEnd: Bool) -> Bool {
             buffer.take(bytes, at: place, isEnd: isEnd)
         }
-        let most = CallInputBuffer.sizeBytesMax
+        let most = ExecInputBuffer.sizeBytesMax
         #expect(take(Array(repeating: 1, count: most - 1), 0, false))
         #expect(buffer.hasRoom)
         #expect(take([2, 3], UInt64(most - 1), true))
@@ -88,8 +88,8 @@ import Testing
         #expect(buffer.isEnded && buffer.waiting == [3])
     }
 
-    private static var program: CallProgram {
-        var program = CallProgram(command: ["sh", "-c", "true"])
+    private static var program: ExecProgram {
+        var program = ExecProgram(command: ["sh", "-c", "true"])
         program.environment = ["A=b"]
         program.workingDirectory = "/tmp"
         program.user = "1:2"
@@ -98,18 +98,23 @@ import Testing
         return program
     }
 
-    private static let commands: [CallCommand] = [
-        .open(.input), .open(.program(program)), .open(.program(CallProgram(command: ["a"]))),
-        .read(from: .max, waitAtMost: CallCommand.readWaitMax), .write([1, 2], at: 7, isEnd: true),
-        .write(Array(repeating: 0, count: CallCommand.chunkSizeBytesMax), at: 0, isEnd: false),
+    private static let commands: [ExecSessionCommand] = [
+        .open(.input), .open(.program(program)), .open(.program(ExecProgram(command: ["a"]))),
+        .read(from: .max, waitAtMost: ExecSessionCommand.readWaitMax),
+        .write([1, 2], at: 7, isEnd: true),
+        .write(
+            Array(repeating: 0, count: ExecSessionCommand.chunkSizeBytesMax), at: 0, isEnd: false),
         .resize(TerminalSize(rows: 1, columns: 2)), .close,
     ]
 
-    private static let answers: [CallAnswer] = [
+    private static let answers: [ExecSessionReply] = [
         .opened(inputAt: 5), .taken(upTo: .max), .done, .refused(.gone, "why"),
         .output([], next: 3, end: nil), .output([], next: 3, end: .exited(-1)),
         .output(
-            [CallOutput(stream: .stderr, bytes: [1]), CallOutput(stream: .stdout, bytes: [2])],
+            [
+                ExecSessionOutput(stream: .stderr, bytes: [1]),
+                ExecSessionOutput(stream: .stdout, bytes: [2]),
+            ],
             next: 2, end: .failed(ContainerFailure(code: 127, message: "none"))),
     ]
 
@@ -117,39 +122,43 @@ import Testing
         for command in Self.commands {
             var writer = ByteWriter()
             command.encode(into: &writer)
-            #expect(try CallCommand(decoding: writer.bytes) == command)
+            #expect(try ExecSessionCommand(decoding: writer.bytes) == command)
         }
         for answer in Self.answers {
             var writer = ByteWriter()
             answer.encode(into: &writer)
-            #expect(try CallAnswer(decoding: writer.bytes) == answer)
+            #expect(try ExecSessionReply(decoding: writer.bytes) == answer)
         }
     }
 
     @Test func `what is larger than its bound is not read`() {
-        var long = CallProgram(command: ["a"])
-        long.environment = Array(repeating: "a=b", count: CallProgram.listCountMax + 1)
-        var large = CallProgram(command: ["a"])
+        var long = ExecProgram(command: ["a"])
+        long.environment = Array(repeating: "a=b", count: ExecProgram.listCountMax + 1)
+        var large = ExecProgram(command: ["a"])
         large.command += Array(
-            repeating: String(repeating: "x", count: CallProgram.textSizeBytesMax), count: 2)
-        for command: CallCommand in [
+            repeating: String(repeating: "x", count: ExecProgram.textSizeBytesMax), count: 2)
+        for command: ExecSessionCommand in [
             .open(.program(long)), .open(.program(large)),
-            .open(.program(CallProgram(command: []))),
+            .open(.program(ExecProgram(command: []))),
             .write(
-                Array(repeating: 0, count: CallCommand.chunkSizeBytesMax + 1), at: 0, isEnd: false),
-            .read(from: 0, waitAtMost: CallCommand.readWaitMax + .nanoseconds(1)),
+                Array(repeating: 0, count: ExecSessionCommand.chunkSizeBytesMax + 1), at: 0,
+                isEnd: false),
+            .read(from: 0, waitAtMost: ExecSessionCommand.readWaitMax + .nanoseconds(1)),
         ] {
             var writer = ByteWriter()
             command.encode(into: &writer)
-            #expect(throws: CodecError.self) { try CallCommand(decoding: writer.bytes) }
+            #expect(throws: CodecError.self) { try ExecSessionCommand(decoding: writer.bytes) }
         }
         var writer = ByteWriter()
-        let half = Array(repeating: UInt8(0), count: CallCommand.chunkSizeBytesMax / 2 + 1)
-        CallAnswer.output(
-            [CallOutput(stream: .stdout, bytes: half), CallOutput(stream: .stderr, bytes: half)],
+        let half = Array(repeating: UInt8(0), count: ExecSessionCommand.chunkSizeBytesMax / 2 + 1)
+        ExecSessionReply.output(
+            [
+                ExecSessionOutput(stream: .stdout, bytes: half),
+                ExecSessionOutput(stream: .stderr, bytes: half),
+            ],
             next: 0, end: nil
         ).encode(into: &writer)
-        #expect(throws: CodecError.self) { try CallAnswer(decoding: writer.bytes) }
+        #expect(throws: CodecError.self) { try ExecSessionReply(decoding: writer.bytes) }
     }
 
     @Test func `arbitrary bytes are read or refused`() {
@@ -157,8 +166,8 @@ import Testing
         for _ in 0..<20_000 {
             let count = Int(random.next() % 24)
             let bytes = (0..<count).map { _ in UInt8(truncatingIfNeeded: random.next()) }
-            _ = try? CallCommand(decoding: bytes)
-            _ = try? CallAnswer(decoding: bytes)
+            _ = try? ExecSessionCommand(decoding: bytes)
+            _ = try? ExecSessionReply(decoding: bytes)
         }
     }
 }

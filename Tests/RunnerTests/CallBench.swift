@@ -9,7 +9,9 @@ import Testing
 extension ContainerRunner {
     var callCount: Int { lock.withLock { calls.count } }
 
-    func call(_ id: ContainerID, _ key: CallKey, _ command: CallCommand) async -> CallAnswer {
+    func call(_ id: ContainerID, _ key: ExecSessionKey, _ command: ExecSessionCommand) async
+        -> ExecSessionReply
+    {
         await awaitCallback { done in call(id, key, command) { done($0) } }
             ?? .refused(.gone, "the test was canceled")
     }
@@ -22,23 +24,23 @@ extension RunnerBench {
         var output = ""
         var errors = ""
         var next: UInt64 = 0
-        var end = CallEnd.exited(-1)
+        var end = ExecSessionEnd.exited(-1)
     }
 
     var callsDirectory: String { "\(runner.configuration.runDirectory)/calls" }
 
-    func newKey() -> CallKey {
-        CallKey(caller: .none, number: UInt64.random(in: 0...UInt64.max))
+    func newKey() -> ExecSessionKey {
+        ExecSessionKey(caller: .none, number: UInt64.random(in: 0...UInt64.max))
     }
 
-    func open(_ id: ContainerID, _ target: CallTarget) async throws -> CallKey {
+    func open(_ id: ContainerID, _ target: ExecSessionTarget) async throws -> ExecSessionKey {
         let key = newKey()
         let answer = await runner.call(id, key, .open(target))
         guard case .opened = answer else { throw Timeout(description: "\(answer)") }
         return key
     }
 
-    func exec(_ id: ContainerID, _ program: CallProgram) async throws -> Output {
+    func exec(_ id: ContainerID, _ program: ExecProgram) async throws -> Output {
         let key = try await open(id, .program(program))
         let result = try await output(of: id, key)
         _ = await runner.call(id, key, .close)
@@ -47,13 +49,13 @@ extension RunnerBench {
 
     /// Reads to the end.
     func output(
-        of id: ContainerID, _ key: CallKey, from place: UInt64 = 0
+        of id: ContainerID, _ key: ExecSessionKey, from place: UInt64 = 0
     ) async throws -> Output {
         var whole = Output()
         var (output, errors): ([UInt8], [UInt8]) = ([], [])
         whole.next = place
         while true {
-            let command = CallCommand.read(from: whole.next, waitAtMost: .seconds(10))
+            let command = ExecSessionCommand.read(from: whole.next, waitAtMost: .seconds(10))
             let answer = await runner.call(id, key, command)
             guard case .output(let runs, let next, let end) = answer else {
                 throw Timeout(description: "\(answer)")
@@ -74,12 +76,12 @@ extension RunnerBench {
 
     /// Reads until what was heard is enough.
     func listen(
-        _ id: ContainerID, _ key: CallKey, from place: UInt64 = 0,
+        _ id: ContainerID, _ key: ExecSessionKey, from place: UInt64 = 0,
         until isEnough: (String) -> Bool
     ) async throws -> (text: String, next: UInt64) {
         var (text, next) = ("", place)
         for _ in 0..<1_000 where !isEnough(text) {
-            let command = CallCommand.read(from: next, waitAtMost: .seconds(10))
+            let command = ExecSessionCommand.read(from: next, waitAtMost: .seconds(10))
             let answer = await runner.call(id, key, command)
             guard case .output(let runs, let after, nil) = answer else {
                 throw Timeout(description: "\(answer) after \(text)")
@@ -92,10 +94,10 @@ extension RunnerBench {
     }
 
     /// Sends all of it, and the end.
-    func send(_ bytes: [UInt8], to id: ContainerID, _ key: CallKey) async throws {
+    func send(_ bytes: [UInt8], to id: ContainerID, _ key: ExecSessionKey) async throws {
         var place = 0
         repeat {
-            let part = Array(bytes[place...].prefix(CallCommand.chunkSizeBytesMax))
+            let part = Array(bytes[place...].prefix(ExecSessionCommand.chunkSizeBytesMax))
             let isEnd = place + part.count == bytes.count
             let answer = await runner.call(
                 id, key, .write(part, at: UInt64(place), isEnd: isEnd))

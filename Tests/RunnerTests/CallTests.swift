@@ -34,7 +34,7 @@ struct CallTests {
                 grep -E 'NoNewPrivs|Seccomp:|CapBnd|CapEff' /proc/self/status
                 grep pids /proc/self/cgroup | cut -d: -f3; ulimit -c
                 """
-            let result = try await bench.exec(id, CallProgram(command: ["sh", "-c", look]))
+            let result = try await bench.exec(id, ExecProgram(command: ["sh", "-c", look]))
             let process = try #require(bench.runner.program(of: bench.paths(id)))
             let ours = Files.text("/proc/\(process)/status") ?? ""
             let lines = result.output.split(separator: "\n").map(String.init)
@@ -66,17 +66,17 @@ struct CallTests {
             #expect(try await bench.output(TaskSpec(command: ["cat", score])) == "0\n")
             let id = bench.newID()
             try await bench.start(id, Self.sleeper())
-            let result = try await bench.exec(id, CallProgram(command: ["cat", score]))
+            let result = try await bench.exec(id, ExecProgram(command: ["cat", score]))
             #expect(result.output == "0\n", "\(result.errors)")
         }
     }
 
     struct Row: CustomTestStringConvertible, Sendable {
         let program: [String]
-        var change: @Sendable (inout CallProgram) -> Void = { _ in }
+        var change: @Sendable (inout ExecProgram) -> Void = { _ in }
         var output = ""
         var errors = ""
-        let end: CallEnd?
+        let end: ExecSessionEnd?
         /// For failures: the code, and what the message must say.
         var code: Int32 = 0
         var words = ""
@@ -119,7 +119,7 @@ struct CallTests {
             let id = bench.newID()
             try await bench.start(id, Self.sleeper())
             for row in Self.rows {
-                var program = CallProgram(command: row.program)
+                var program = ExecProgram(command: row.program)
                 row.change(&program)
                 let result = try await bench.exec(id, program)
                 #expect(result.output == row.output, "\(row.testDescription)")
@@ -143,7 +143,7 @@ struct CallTests {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(id, Self.sleeper())
-            var program = CallProgram(command: ["cat"])
+            var program = ExecProgram(command: ["cat"])
             program.hasInput = true
             let key = try await bench.open(id, .program(program))
             let sent = (0..<1_000_000).map { UInt8(truncatingIfNeeded: $0 &* 31 >> 3) }
@@ -162,11 +162,11 @@ struct CallTests {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(id, Self.sleeper())
-            var program = CallProgram(command: ["sh", "-c", "yes; cat"])
+            var program = ExecProgram(command: ["sh", "-c", "yes; cat"])
             program.hasInput = true
             let key = try await bench.open(id, .program(program))
             // The pipe to it holds 64 KiB, and so does the buffer before it.
-            let chunk = Array(repeating: UInt8(0), count: CallCommand.chunkSizeBytesMax)
+            let chunk = Array(repeating: UInt8(0), count: ExecSessionCommand.chunkSizeBytesMax)
             var place: UInt64 = 0
             for _ in 0..<4 {
                 let answer = await bench.runner.call(
@@ -177,10 +177,10 @@ struct CallTests {
             }
             #expect(place > 0 && place <= UInt64(3 * chunk.count))
             // What was not fetched is bounded, whatever the program would write.
-            let read = UInt64(CallCommand.chunkSizeBytesMax)
+            let read = UInt64(ExecSessionCommand.chunkSizeBytesMax)
             var isFull = false
             while !isFull {
-                let command = CallCommand.read(from: 0, waitAtMost: .seconds(10))
+                let command = ExecSessionCommand.read(from: 0, waitAtMost: .seconds(10))
                 guard case .output(_, let next, nil) = await bench.runner.call(id, key, command)
                 else { break }
                 isFull = next == read
@@ -212,7 +212,7 @@ struct CallTests {
                 echo $TERM; tty >&2; echo ready
                 while read line; do echo "got $line"; stty size; done
                 """
-            var program = CallProgram(command: ["sh", "-c", script])
+            var program = ExecProgram(command: ["sh", "-c", script])
             program.hasInput = true
             program.terminal = TerminalSize(rows: 33, columns: 77)
             let key = try await bench.open(id, .program(program))
@@ -248,14 +248,14 @@ struct CallTests {
             let started = "sleep 100 & setsid sleep 100 & (setsid sleep 100 &) ; echo ready"
             // It ends by itself.
             let result = try await bench.exec(
-                id, CallProgram(command: ["sh", "-c", started + "; exit 3"]))
+                id, ExecProgram(command: ["sh", "-c", started + "; exit 3"]))
             #expect(result.end == .exited(3) && result.output == "ready\n")
             try await bench.eventually("they are gone") {
                 bench.processes(id).count == 1
             }
             // Its client goes.
             let key = try await bench.open(
-                id, .program(CallProgram(command: ["sh", "-c", started + "; sleep 100"])))
+                id, .program(ExecProgram(command: ["sh", "-c", started + "; sleep 100"])))
             _ = try await bench.listen(id, key) { $0.contains("ready") }
             try await bench.eventually("all run") {
                 bench.processes(id).count == 6
@@ -282,7 +282,7 @@ struct CallTests {
             try await bench.start(id, Self.sleeper())
             try await bench.start(other, Self.sleeper())
             let script = "setsid sleep 100 & echo ready; sleep 100"
-            let program = CallTarget.program(CallProgram(command: ["sh", "-c", script]))
+            let program = ExecSessionTarget.program(ExecProgram(command: ["sh", "-c", script]))
             let key = try await bench.open(id, program)
             _ = try await bench.listen(id, key) { $0.contains("ready") }
             bench.runner.perform(id, .kill)
@@ -321,8 +321,8 @@ struct CallTests {
                     $0.resources.memoryBytes = 512 << 20
                     $0.options.isBestEffort = true
                 })
-            let program = CallTarget.program(CallProgram(command: ["sleep", "100"]))
-            var keys: [CallKey] = []
+            let program = ExecSessionTarget.program(ExecProgram(command: ["sleep", "100"]))
+            var keys: [ExecSessionKey] = []
             for _ in 0..<ContainerRunner.execSessionsMax {
                 keys.append(try await bench.open(id, program))
             }
@@ -334,7 +334,7 @@ struct CallTests {
             for key in keys { #expect(await bench.runner.call(id, key, .close) == .done) }
             try await bench.eventually("there is room again") { bench.runner.callCount == 0 }
             #expect(Files.names(in: bench.callsDirectory).isEmpty)
-            #expect(try await bench.exec(id, CallProgram(command: ["true"])).end == .exited(0))
+            #expect(try await bench.exec(id, ExecProgram(command: ["true"])).end == .exited(0))
         }
     }
 
@@ -347,7 +347,7 @@ struct CallTests {
             spec.options.hasInput = true
             try await bench.start(id, spec)
             let key = try await bench.open(id, .input)
-            _ = try await bench.open(id, .program(CallProgram(command: ["sleep", "100"])))
+            _ = try await bench.open(id, .program(ExecProgram(command: ["sleep", "100"])))
             try await bench.eventually("its program has ended, and the task's input is left") {
                 bench.runner.callCount == 1
                     && bench.processes(id).count == 2
@@ -356,7 +356,7 @@ struct CallTests {
             try await bench.wrote(id)
             #expect(Files.names(in: bench.callsDirectory).isEmpty)
             // Who comes back with more is told that it would get nowhere.
-            let write = CallCommand.write(Array("late\n".utf8), at: 0, isEnd: true)
+            let write = ExecSessionCommand.write(Array("late\n".utf8), at: 0, isEnd: true)
             for answer in [
                 await bench.runner.call(id, key, write),
                 await bench.runner.call(id, key, .open(.input)),

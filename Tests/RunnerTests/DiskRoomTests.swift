@@ -9,9 +9,9 @@ import Testing
 @Suite(.timeLimit(.minutes(10))) struct DiskRoomTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let name: String
-        var sizeBytes = DiskRoom.sizeBytesMin
+        var sizeBytes = DiskSpace.sizeBytesMin
         var fileCountMax: UInt64 = 1 << 20
-        var fileCount = DiskRoom.fileCountMin
+        var fileCount = DiskSpace.fileCountMin
         var flags = 0
         let isFull: Bool
         var testDescription: String { name }
@@ -19,8 +19,8 @@ import Testing
 
     @Test(arguments: [
         Row(name: "just enough", isFull: false),
-        Row(name: "no room", sizeBytes: DiskRoom.sizeBytesMin - 4_096, isFull: true),
-        Row(name: "no files", fileCount: DiskRoom.fileCountMin - 1, isFull: true),
+        Row(name: "no room", sizeBytes: DiskSpace.sizeBytesMin - 4_096, isFull: true),
+        Row(name: "no files", fileCount: DiskSpace.fileCountMin - 1, isFull: true),
         Row(name: "files are not counted", fileCountMax: 0, fileCount: 0, isFull: false),
         Row(name: "read-only", flags: Int(ST_RDONLY), isFull: true),
     ])
@@ -31,7 +31,7 @@ import Testing
         status.f_files = UInt(row.fileCountMax)
         status.f_favail = UInt(row.fileCount)
         status.f_flag = UInt(row.flags)
-        #expect(DiskRoom(status).isFull == row.isFull)
+        #expect(DiskSpace(status).isFull == row.isFull)
     }
 
     /// An ordinary user's node has its exit files on the disk that its tasks fill.

@@ -100,13 +100,13 @@ import Testing
     }
 
     @Test func `a node knows who is somebody on it`() throws {
-        let node = OrdinaryUser(users: map("maria:5:10"), groups: map("maria:5:3"))
+        let node = RootlessUser(users: map("maria:5:10"), groups: map("maria:5:3"))
         #expect(node.has(ProcessUser(user: 10, group: 3)))
         #expect(!node.has(ProcessUser(user: 11, group: 3)))
         #expect(!node.has(ProcessUser(user: 10, group: 4)))
         #expect(!node.has(ProcessUser(user: 10, group: 3, otherGroups: [1, 4])))
         #expect(node.hasOtherUsers)
-        #expect(!OrdinaryUser(users: map(""), groups: map("maria:5:3")).hasOtherUsers)
+        #expect(!RootlessUser(users: map(""), groups: map("maria:5:3")).hasOtherUsers)
         try BundleWriter.checkUser(ProcessUser(user: 11, group: 0), nil)
         #expect(throws: RunnerError.self) {
             try BundleWriter.checkUser(ProcessUser(user: 11, group: 0), node)
@@ -152,8 +152,8 @@ import Testing
         let monitor = remains == .zombie ? zombie : getpid()
         try Files.write(Array("\(monitor)".utf8), to: "\(bundle)/conmon.pid")
         if remains == .exited { try Files.write([], to: "\(run.path)/exits/\(id)") }
-        try OrdinaryUser.leaveMark(in: run.path)
-        let words = withExtendedLifetime(run) { OrdinaryUser.joining(run.path) }
+        try RootlessUser.leaveMark(in: run.path)
+        let words = withExtendedLifetime(run) { RootlessUser.joining(run.path) }
         #expect(words.prefix(2) == (remains == .running ? ["--join", "\(monitor)"] : []))
     }
 }

@@ -108,7 +108,7 @@ final class RunnerBench: @unchecked Sendable {
     func processes(_ id: ContainerID) -> [pid_t] { runner.processes(of: paths(id)) }
 
     /// What tests skip that make groups for tasks and look at them.
-    static let hasGroups = OrdinaryUser.current == nil
+    static let hasGroups = RootlessUser.current == nil
 
     /// The guard that listens on this runner's socket, if one does.
     var guardProcess: pid_t? {

@@ -127,7 +127,7 @@ struct TaskFilesTests {
             let id = bench.newID()
             spec.command = ["sleep", "1000"]
             try await bench.start(id, spec)
-            let result = try await bench.exec(id, CallProgram(command: ["sh", "-c", words]))
+            let result = try await bench.exec(id, ExecProgram(command: ["sh", "-c", words]))
             #expect(result.errors == "hi\n")
         }
     }

@@ -154,12 +154,12 @@ struct UserNamespaceTests {
             let id = bench.newID()
             try await bench.start(id, Self.spec("sleep", "1000"))
             let look = "id -u; readlink /proc/self/ns/user; echo x > /srv/x && stat -c %u /srv/x"
-            let result = try await bench.exec(id, CallProgram(command: ["sh", "-c", look]))
+            let result = try await bench.exec(id, ExecProgram(command: ["sh", "-c", look]))
             let process = try #require(bench.runner.program(of: bench.paths(id)))
             var status = stat()
             stat("/proc/\(process)/ns/user", &status)
             #expect(result.output == "0\nuser:[\(status.st_ino)]\n0\n", "\(result.errors)")
-            var program = CallProgram(command: ["sh", "-c", "tty; id -un"])
+            var program = ExecProgram(command: ["sh", "-c", "tty; id -un"])
             program.user = "nobody"
             if bench.runner.configuration.isRunc {
                 #expect(try await bench.exec(id, program).output == "not a tty\nnobody\n")

@@ -218,13 +218,14 @@ struct LockCluster {
         case .closed(let task, _, _): answers.append(.closed(task))
         case .signFloor(let mark):
             let signature = signatures.sign(
-                LockFloor.statement(of: mark), secret: seats[Int(number)].secret)
-            let floor = LockFloor(mark: mark, signer: members[Int(number)], signature: signature)
+                CommitWatermark.statement(of: mark), secret: seats[Int(number)].secret)
+            let floor = CommitWatermark(
+                mark: mark, signer: members[Int(number)], signature: signature)
             handle(.floorSigned(floor), by: number)
         case .checkFloor(let floor):
             guard let signer = numbers[floor.signer] else { return }
             let isGood = signatures.verify(
-                floor.signature[...], of: LockFloor.statement(of: floor.mark),
+                floor.signature[...], of: CommitWatermark.statement(of: floor.mark),
                 by: PublicKey(bytes: seats[Int(signer)].secret))
             if isGood { handle(.floorChecked(floor), by: number) }
         case .sessionLapsed, .gone, .logBehind, .logUnreadable, .generationBegan, .otherLock:

@@ -276,7 +276,7 @@ package final class World {
             queue.insert(
                 .tell(machine.index, life: machine.life, .measured(id, nil)), at: now + 1_000_000)
         case .call(let id, _, _, _):
-            let answer = CallAnswer.refused(.gone, "nobody can be called in this world")
+            let answer = ExecSessionReply.refused(.gone, "nobody can be called in this world")
             queue.insert(
                 .tell(machine.index, life: machine.life, .called(id, answer)), at: now + 1_000_000)
         case .keepKey:

@@ -79,7 +79,7 @@ final class InputForwarder: @unchecked Sendable {
             do {
                 let body = try await connection.stream(
                     "\(APIPaths.task(task))/attach", method: .POST, accept: APIPaths.frames)
-                var lines = FrameLines<CallFrame>()
+                var lines = FrameLines<ExecSessionFrame>()
                 for try await chunk in body {
                     let frames = try lines.take(chunk.readableBytesView)
                     // The last frame may say that the task's node is out of reach.

@@ -16,8 +16,8 @@ struct PendingInput {
     private var lastSign: ContinuousClock.Instant?
 
     /// After how long without a sign of it a task's input may have ended: its node waits for
-    /// `CallCommand.silenceMax`, and may have heard of us for the last time a little earlier.
-    static let absenceMax = CallCommand.silenceMax - .seconds(3)
+    /// `ExecSessionCommand.silenceMax`, and may have heard of us for the last time a little earlier.
+    static let absenceMax = ExecSessionCommand.silenceMax - .seconds(3)
 
     /// Begins with nothing; where nothing is sent, that is all.
     init(isTyped: Bool, isSent: Bool) {

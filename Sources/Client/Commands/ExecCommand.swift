@@ -77,8 +77,8 @@ struct ExecCommand: AsyncParsableCommand {
     /// Passes on input and output until the program has ended.
     private func follow(
         _ body: HTTPClientResponse.Body, _ connection: Connection, _ terminal: Terminal?
-    ) async throws -> CallFrame {
-        var lines = FrameLines<CallFrame>()
+    ) async throws -> ExecSessionFrame {
+        var lines = FrameLines<ExecSessionFrame>()
         let link = InputForwarder(connection: connection, sendsInput: stdin, terminal: terminal)
         defer { link.end() }
         do {

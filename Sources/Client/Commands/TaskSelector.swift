@@ -12,7 +12,7 @@ struct TaskSelector: ParsableArguments {
             valueName: "key[=value]"))
     var label: [String] = []
 
-    var choice: TaskChoice { TaskChoice(names: name, labels: label) }
+    var choice: TaskFilter { TaskFilter(names: name, labels: label) }
 
     private var isGiven: Bool { !name.isEmpty || !label.isEmpty }
 

@@ -146,7 +146,7 @@ struct Connection: Sendable {
     ///
     /// - Throws: `Unreachable`, also when only a part of them has come.
     func forEachTask(
-        in states: [TaskState] = [], _ choice: TaskChoice = TaskChoice(),
+        in states: [TaskState] = [], _ choice: TaskFilter = TaskFilter(),
         _ take: (TaskView) throws -> Void
     ) async throws {
         // A node of an earlier version knows no names, and sends all tasks.

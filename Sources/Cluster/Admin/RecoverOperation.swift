@@ -35,14 +35,14 @@ struct RecoverOperation: Sendable {
 
     /// The poll of the other members has found a reason not to recover.
     mutating func refused(
-        _ obstacle: LockRecoveryHindrance, _ membership: Membership, _ lock: LockNode
+        _ obstacle: RecoveryRefusal, _ membership: Membership, _ lock: LockNode
     ) -> [Action] {
         guard let request = request.take() else { return [] }
         return [.refuse(request, Refusal(.conflict, describe(obstacle, membership, lock)))]
     }
 
     private func describe(
-        _ obstacle: LockRecoveryHindrance, _ membership: Membership, _ lock: LockNode
+        _ obstacle: RecoveryRefusal, _ membership: Membership, _ lock: LockNode
     ) -> String {
         let name = membership.displayName
         switch obstacle {

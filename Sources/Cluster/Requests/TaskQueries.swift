@@ -94,15 +94,15 @@ struct TaskQueries: Sendable {
 
     /// Opens an exec or attach session with a running task.
     mutating func openExec(
-        _ target: CallTarget, in task: TaskID, for request: RequestID, _ table: TableReplica,
+        _ target: ExecSessionTarget, in task: TaskID, for request: RequestID, _ table: TableReplica,
         _ counter: inout QueryCounter, at now: Instant
     ) throws(Refusal) -> [Action] {
         let (container, holder) = try locate(task, in: [.running], table)
         if case .program(let program) = target, !program.isReadable || program.command.isEmpty {
             throw Refusal(
                 .invalid,
-                "the command is empty, or exceeds \(CallProgram.listCountMax) words or "
-                    + "\(CallProgram.sizeBytesMax >> 10) KiB together with its settings")
+                "the command is empty, or exceeds \(ExecProgram.listCountMax) words or "
+                    + "\(ExecProgram.sizeBytesMax >> 10) KiB together with its settings")
         }
         let session = Call(number: counter.next(), container: container, holder: holder)
         return try exec(.open(target), in: session, for: request, &counter, at: now)
@@ -110,7 +110,7 @@ struct TaskQueries: Sendable {
 
     /// Passes on one command of an exec or attach session.
     mutating func exec(
-        _ command: CallCommand, in session: Call, for request: RequestID,
+        _ command: ExecSessionCommand, in session: Call, for request: RequestID,
         _ counter: inout QueryCounter, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard !execs.isFull else {
@@ -120,7 +120,7 @@ struct TaskQueries: Sendable {
         let (container, number) = (session.container, session.number)
         let ask: Action =
             session.holder == node
-            ? .emit(.call(id, container, CallKey(caller: node, number: number), command))
+            ? .emit(.call(id, container, ExecSessionKey(caller: node, number: number), command))
             : .send(.callQuery(id, container, number: number, command), to: session.holder)
         return [timeout(id, command, at: now), ask]
     }
@@ -143,7 +143,7 @@ struct TaskQueries: Sendable {
         case .callQuery(let theirs, let container, let number, let command):
             guard !execs.isFull else { return [.drop("too many calls")] }
             let id = execs.add(.peer(peer, theirs), &counter)
-            let key = CallKey(caller: peer, number: number)
+            let key = ExecSessionKey(caller: peer, number: number)
             return [timeout(id, command, at: now), .emit(.call(id, container, key, command))]
         case .usageAnswer(let id, let sample):
             let probe = probes.removeClientQuery(id) { $0.kind == .stats && $0.holder == peer }
@@ -173,7 +173,7 @@ struct TaskQueries: Sendable {
     }
 
     /// An exec command was carried out in a local container.
-    mutating func executed(_ id: CallQueryID, _ answer: CallAnswer) -> [Action] {
+    mutating func executed(_ id: CallQueryID, _ answer: ExecSessionReply) -> [Action] {
         switch execs.remove(id) {
         case .client(let exec): [.reply(exec.request, .call(exec.session, answer))]
         case .peer(let peer, let theirs): [.send(.callAnswer(theirs, answer), to: peer)]
@@ -218,11 +218,13 @@ struct TaskQueries: Sendable {
         .timer(.queries(.probe(id)), due: now + TaskQueries.answerWait)
     }
 
-    private func timeout(_ id: CallQueryID, _ command: CallCommand, at now: Instant) -> Action {
+    private func timeout(_ id: CallQueryID, _ command: ExecSessionCommand, at now: Instant)
+        -> Action
+    {
         let wait: Duration =
             switch command {
-            case .read(_, let waitAtMost): min(waitAtMost, CallCommand.readWaitMax)
-            case .write: CallCommand.writeWaitMax
+            case .read(_, let waitAtMost): min(waitAtMost, ExecSessionCommand.readWaitMax)
+            case .write: ExecSessionCommand.writeWaitMax
             case .open, .resize, .close: .zero
             }
         return .timer(.queries(.exec(id)), due: now + wait + TaskQueries.answerWait)

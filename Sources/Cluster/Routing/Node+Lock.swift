@@ -195,15 +195,17 @@ extension Node {
     private mutating func signWatermark(
         _ mark: FencingToken, at now: Instant, emit: (NodeEffect) -> Void
     ) {
-        guard let signature = membership.sign(lock: LockFloor.statement(of: mark)) else { return }
-        let watermark = LockFloor(mark: mark, signer: id, signature: signature)
+        guard let signature = membership.sign(lock: CommitWatermark.statement(of: mark)) else {
+            return
+        }
+        let watermark = CommitWatermark(mark: mark, signer: id, signature: signature)
         lock(.floorSigned(watermark), at: now, emit: emit)
     }
 
     private mutating func verify(
-        _ watermark: LockFloor, at now: Instant, emit: (NodeEffect) -> Void
+        _ watermark: CommitWatermark, at now: Instant, emit: (NodeEffect) -> Void
     ) {
-        let statement = LockFloor.statement(of: watermark.mark)
+        let statement = CommitWatermark.statement(of: watermark.mark)
         guard membership.verifies(watermark.signature, ofLock: statement, by: watermark.signer)
         else { return emit(.observe(.dropped(reason: "forged floor"))) }
         lock(.floorChecked(watermark), at: now, emit: emit)

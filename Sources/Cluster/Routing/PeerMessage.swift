@@ -21,9 +21,9 @@ enum PeerMessage {
     /// What a measurement gave; `nil` when there is no such container.
     case usageAnswer(MeasureID, UsageSample?)
     /// Carry out a call's command at a container of yours; the number is that of the call.
-    case callQuery(CallQueryID, ContainerID, number: UInt64, CallCommand)
+    case callQuery(CallQueryID, ContainerID, number: UInt64, ExecSessionCommand)
     /// What came of a call's command.
-    case callAnswer(CallQueryID, CallAnswer)
+    case callAnswer(CallQueryID, ExecSessionReply)
     /// Send a signal to a container of yours.
     case signal(MeasureID, ContainerID, Int32)
     /// Whether there was such a container for a signal to go to.
@@ -202,10 +202,10 @@ enum PeerMessage {
             let id = CallQueryID(try reader.varint())
             let container = try ContainerID(from: &reader)
             let number = try reader.varint()
-            self = .callQuery(id, container, number: number, try CallCommand(from: &reader))
+            self = .callQuery(id, container, number: number, try ExecSessionCommand(from: &reader))
         case .callAnswer:
             let id = CallQueryID(try reader.varint())
-            self = .callAnswer(id, try CallAnswer(from: &reader))
+            self = .callAnswer(id, try ExecSessionReply(from: &reader))
         case .signal:
             let id = MeasureID(try reader.varint())
             let container = try ContainerID(from: &reader)

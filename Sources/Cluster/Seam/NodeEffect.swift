@@ -31,7 +31,7 @@ package enum NodeEffect: Sendable {
     /// Do something with this node's image store.
     case image(ImageStoreCommand)
     /// Carry out a call's command at a container of this node, then answer `called` in any case.
-    case call(CallQueryID, ContainerID, CallKey, CallCommand)
+    case call(CallQueryID, ContainerID, ExecSessionKey, ExecSessionCommand)
     /// The node speaks under this key from now on, and its disk says so: keep it in the place of the one
     /// before, and renew whatever was made with that one.
     case keepKey(PublicKey)

@@ -17,9 +17,9 @@ package enum NodeRequest: Sendable {
     /// Measure what a running task uses, wherever it runs; answered by `usage`.
     case stats(TaskID)
     /// Begin a call to a running task, wherever it runs; answered by `call`.
-    case openCall(TaskID, CallTarget)
+    case openCall(TaskID, ExecSessionTarget)
     /// Go on with a call; answered by `call`.
-    case call(Call, CallCommand)
+    case call(Call, ExecSessionCommand)
     /// Join the cluster that the token names; answered by `joined` once that is on disk.
     case join(seeds: [PeerAddress], token: String)
     /// Make a join token that expires after this time and lets so many nodes in (`nil`: any
@@ -73,7 +73,7 @@ package enum NodeReply: Sendable {
     /// What a running task uses at this moment.
     case usage(UsageSample)
     /// Which call it is, and what the node that runs the task says.
-    case call(Call, CallAnswer)
+    case call(Call, ExecSessionReply)
     /// This node now belongs to the cluster.
     case joined
     /// These are shut out.

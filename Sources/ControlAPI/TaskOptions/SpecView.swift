@@ -167,24 +167,24 @@ extension TaskSpec {
 }
 
 extension OptionType<String, String> {
-    fileprivate static let taskName = text.documenting("maxLength", TaskChoice.nameSizeBytesMax)
-        .requiring(TaskChoice.isName) {
-            "\($0) is not a valid name; use 1 to \(TaskChoice.nameSizeBytesMax) letters, digits, "
+    fileprivate static let taskName = text.documenting("maxLength", TaskFilter.nameSizeBytesMax)
+        .requiring(TaskFilter.isName) {
+            "\($0) is not a valid name; use 1 to \(TaskFilter.nameSizeBytesMax) letters, digits, "
                 + "'_', '.' or '-', starting with a letter or digit"
         }
 
-    fileprivate static let label = text.documenting("maxLength", TaskChoice.labelSizeBytesMax)
-        .requiring(TaskChoice.isLabel) {
-            "\($0) is not KEY=VALUE of at most \(TaskChoice.labelSizeBytesMax) bytes"
+    fileprivate static let label = text.documenting("maxLength", TaskFilter.labelSizeBytesMax)
+        .requiring(TaskFilter.isLabel) {
+            "\($0) is not KEY=VALUE of at most \(TaskFilter.labelSizeBytesMax) bytes"
         }
 }
 
 extension OptionType<[String], [String]> {
     fileprivate static let labels = list(of: .label)
-        .documenting("maxItems", TaskChoice.labelCountMax)
+        .documenting("maxItems", TaskFilter.labelCountMax)
         .requiring(
-            { $0.count <= TaskChoice.labelCountMax },
-            else: { _ in "too many labels; the limit is \(TaskChoice.labelCountMax)" }
+            { $0.count <= TaskFilter.labelCountMax },
+            else: { _ in "too many labels; the limit is \(TaskFilter.labelCountMax)" }
         )
         .requiring(
             { Set($0.map { $0.keyAndValue?.key }).count == $0.count },

@@ -32,11 +32,11 @@ package struct ExecRequest: Codable, Hashable, Sendable {
     /// The program that this means.
     ///
     /// - Throws: `InvalidInput` naming the field and what it takes.
-    package func program() throws(InvalidInput) -> CallProgram {
+    package func program() throws(InvalidInput) -> ExecProgram {
         guard let first = command.first, !first.isEmpty else {
             throw InvalidInput(field: "command", "specify a program to run")
         }
-        var program = CallProgram(command: command)
+        var program = ExecProgram(command: command)
         program.environment = environment ?? []
         for setting in program.environment where !setting.isAssignment {
             throw InvalidInput(field: "environment", "\(setting) is not KEY=VALUE")
@@ -75,7 +75,7 @@ package struct TerminalView: Codable, Hashable, Sendable {
 }
 
 /// One line of what a call gives.
-package struct CallFrame: Codable, Hashable, Sendable {
+package struct ExecSessionFrame: Codable, Hashable, Sendable {
     /// The call's ID, for `/v1/calls/{id}`; in the first frame alone.
     package var call: String?
     /// The place from which input is taken; in the first frame alone.

@@ -9,15 +9,15 @@ import NIOCore
 /// Calls: programs that clients start in tasks, and what they type, by way of any node.
 extension APIServer {
     /// How long a task's node may be silent before its client is told that the call is lost.
-    private static let absenceMax: Duration = CallCommand.silenceMax
+    private static let absenceMax: Duration = ExecSessionCommand.silenceMax
     /// How long one look at a call waits for output; a client that went away is noticed with the next.
     private static let readWait: Duration = .seconds(2)
     /// How often the task's node hears of a client that takes nothing, before it would end the call.
-    static let presenceInterval: Duration = CallCommand.silenceMax / 4
+    static let presenceInterval: Duration = ExecSessionCommand.silenceMax / 4
     /// How long a request to attach waits for its task to run.
     private static let attachWait: Duration = .seconds(10)
     /// The largest body that carries input, in bytes.
-    private static let inputSizeBytesMax = CallCommand.chunkSizeBytesMax
+    private static let inputSizeBytesMax = ExecSessionCommand.chunkSizeBytesMax
 
     func exec(_ request: Request, _ fragment: String) async throws -> Response {
         let body: ExecRequest = try await decode(request)
@@ -42,7 +42,7 @@ extension APIServer {
     }
 
     private func frames(
-        of request: Request, to task: TaskID, _ target: CallTarget
+        of request: Request, to task: TaskID, _ target: ExecSessionTarget
     ) async throws -> Response {
         // Refusals come before the headers, so that they can be errors.
         guard case .call(let call, let answer) = try await ask(.openCall(task, target))
@@ -55,7 +55,7 @@ extension APIServer {
             status: .ok, headers: [.contentType: APIPaths.frames],
             body: ResponseBody { writer in
                 do {
-                    let first = CallFrame(call: call.text, inputAt: place)
+                    let first = ExecSessionFrame(call: call.text, inputAt: place)
                     try await writer.write(try APIServer.line(first))
                     try await APIServer.passOutput {
                         try await server.ask(call, to: $0)
@@ -72,7 +72,7 @@ extension APIServer {
             })
     }
 
-    private static func place(in answer: CallAnswer) throws -> UInt64 {
+    private static func place(in answer: ExecSessionReply) throws -> UInt64 {
         switch answer {
         case .opened(let place): return place
         case .refused(.overloaded, let reason): throw Refusal(.overloaded, reason)
@@ -89,13 +89,13 @@ extension APIServer {
     /// makes `write` throw.
     static func passOutput(
         presenceInterval: Duration = presenceInterval,
-        ask: @escaping @Sendable (CallCommand) async throws -> CallAnswer,
+        ask: @escaping @Sendable (ExecSessionCommand) async throws -> ExecSessionReply,
         write: (ByteBuffer) async throws -> Void
     ) async throws {
         var place: UInt64 = 0
         var lastSign = ContinuousClock.now
         while true {
-            let answer: CallAnswer
+            let answer: ExecSessionReply
             do {
                 answer = try await ask(.read(from: place, waitAtMost: readWait))
             } catch let refusal as Refusal
@@ -103,14 +103,14 @@ extension APIServer {
             {
                 guard ContinuousClock.now - lastSign < absenceMax else {
                     return try await write(
-                        try line(CallFrame(exitCode: 125, failure: refusal.message)))
+                        try line(ExecSessionFrame(exitCode: 125, failure: refusal.message)))
                 }
                 try await Task.sleep(for: .milliseconds(200))
                 continue
             }
             let (lines, next) = try lines(of: answer, after: place)
             // Asked again from the same place: that confirms nothing. Ends with this turn of the loop.
-            let question = CallCommand.read(from: place, waitAtMost: .zero)
+            let question = ExecSessionCommand.read(from: place, waitAtMost: .zero)
             async let _ = repeating(question, every: presenceInterval, ask)
             try await write(lines)
             lastSign = .now
@@ -121,25 +121,25 @@ extension APIServer {
 
     /// Asks again and again, whatever the answer, until the task is canceled.
     private static func repeating(
-        _ question: CallCommand, every interval: Duration,
-        _ ask: @Sendable (CallCommand) async throws -> CallAnswer
+        _ question: ExecSessionCommand, every interval: Duration,
+        _ ask: @Sendable (ExecSessionCommand) async throws -> ExecSessionReply
     ) async {
         while (try? await Task.sleep(for: interval)) != nil { _ = try? await ask(question) }
     }
 
     /// What is sent of an answer, and where to go on; nowhere when it was the last one.
     private static func lines(
-        of answer: CallAnswer, after place: UInt64
+        of answer: ExecSessionReply, after place: UInt64
     ) throws -> (ByteBuffer, next: UInt64?) {
         guard case .output(let runs, let next, let end) = answer else {
             var reason = "the session has ended"
             if case .refused(_, let text) = answer { reason = text }
-            return (try line(CallFrame(exitCode: 125, failure: reason)), nil)
+            return (try line(ExecSessionFrame(exitCode: 125, failure: reason)), nil)
         }
         var buffer = ByteBuffer()
         for run in runs {
             let stream = run.stream == .stderr ? "stderr" : "stdout"
-            var line = try line(CallFrame(stream: stream, data: Data(run.bytes)))
+            var line = try line(ExecSessionFrame(stream: stream, data: Data(run.bytes)))
             buffer.writeBuffer(&line)
         }
         switch end {
@@ -148,16 +148,16 @@ extension APIServer {
             if runs.isEmpty { buffer.writeString("\n") }
             return (buffer, next)
         case .exited(let code)?:
-            var line = try line(CallFrame(exitCode: code))
+            var line = try line(ExecSessionFrame(exitCode: code))
             buffer.writeBuffer(&line)
         case .failed(let failure)?:
-            var line = try line(CallFrame(exitCode: failure.code, failure: failure.message))
+            var line = try line(ExecSessionFrame(exitCode: failure.code, failure: failure.message))
             buffer.writeBuffer(&line)
         }
         return (buffer, nil)
     }
 
-    private static func line(_ frame: CallFrame) throws -> ByteBuffer {
+    private static func line(_ frame: ExecSessionFrame) throws -> ByteBuffer {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         var buffer = ByteBuffer(bytes: try encoder.encode(frame))
@@ -209,13 +209,16 @@ extension APIServer {
         return call
     }
 
-    private func answer(of call: Call, to command: CallCommand) async throws -> CallAnswer {
+    private func answer(of call: Call, to command: ExecSessionCommand) async throws
+        -> ExecSessionReply
+    {
         let answer = try await ask(call, to: command)
         guard case .refused(let code, let reason) = answer else { return answer }
         throw Refusal(code == .invalid ? .invalid : .notFound, reason)
     }
 
-    private func ask(_ call: Call, to command: CallCommand) async throws -> CallAnswer {
+    private func ask(_ call: Call, to command: ExecSessionCommand) async throws -> ExecSessionReply
+    {
         guard case .call(_, let answer) = try await ask(.call(call, command)) else {
             throw Refusal(.unavailable, "the exec or attach request got no response; try again")
         }

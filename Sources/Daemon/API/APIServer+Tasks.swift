@@ -17,7 +17,7 @@ extension APIServer {
     func list(_ request: Request) async throws -> Response {
         let parameters = request.uri.queryParameters
         let states = try APIServer.states(in: parameters)
-        let choice = TaskChoice(
+        let choice = TaskFilter(
             names: parameters.getAll("name").map { String($0) },
             labels: parameters.getAll("label").map { String($0) })
         let isFramed = request.headers[.accept]?.contains(APIPaths.frames) == true

@@ -159,7 +159,7 @@ struct DaemonOptions: ParsableArguments {
         let environment = ProcessInfo.processInfo.environment
         let chosen = wanted ?? environment["MAGPIE_DATA_DIR"]
         if let chosen, !chosen.isEmpty { return absolute(chosen) }
-        if geteuid() == 0, OrdinaryUser.current == nil { return "/var/lib/magpie" }
+        if geteuid() == 0, RootlessUser.current == nil { return "/var/lib/magpie" }
         return "\(environment["HOME"] ?? "/")/.local/share/magpie"
     }
 

@@ -56,7 +56,7 @@ struct DoctorCommand: AsyncParsableCommand {
     private func runContainer(in folder: String) async throws {
         do {
             umask(0o022)
-            try OrdinaryUser.enter(for: folder, arguments: Array(CommandLine.arguments.dropFirst()))
+            try RootlessUser.enter(for: folder, arguments: Array(CommandLine.arguments.dropFirst()))
             print(try await Doctor.runContainer(in: folder, runtime: runtime))
         } catch {
             print(error)

@@ -309,10 +309,11 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func call(
-        _ id: CallQueryID, _ container: ContainerID, _ key: CallKey, _ command: CallCommand
+        _ id: CallQueryID, _ container: ContainerID, _ key: ExecSessionKey,
+        _ command: ExecSessionCommand
     ) {
         guard let runner else {
-            let answer = CallAnswer.refused(.gone, "this node runs no tasks")
+            let answer = ExecSessionReply.refused(.gone, "this node runs no tasks")
             return loop.execute { [self] in handle(.called(id, answer)) }
         }
         runner.call(container, key, command) { [self] answer in
@@ -466,7 +467,7 @@ final class NodeDriver: @unchecked Sendable {
     private var pressure: MachinePressure {
         MachinePressure(
             memoryAvailableBytes: magpie_memory_available_bytes(),
-            isDiskFull: DiskRoom(of: dataDirectory)?.isFull == true)
+            isDiskFull: DiskSpace(of: dataDirectory)?.isFull == true)
     }
 }
 

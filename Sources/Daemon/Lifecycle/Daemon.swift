@@ -131,7 +131,7 @@ enum Daemon {
     /// Begins anew as root of a user namespace, if an ordinary user is to make containers.
     private static func becomeRoot(for dataDirectory: String) throws {
         do {
-            try OrdinaryUser.enter(
+            try RootlessUser.enter(
                 for: dataDirectory, arguments: Array(CommandLine.arguments.dropFirst()))
         } catch {
             throw StartFailure(error.description)
@@ -269,8 +269,8 @@ enum Daemon {
         configuration.allowsHostNetwork = settings.allowsHostNetwork
         configuration.limitsDisk = runner?.limitsDisk ?? false
         configuration.limitsResources = runner?.limitsResources ?? true
-        configuration.hasOtherUsers = runner?.ordinaryUser?.hasOtherUsers ?? true
-        configuration.hasUsersToGive = runner?.ordinaryUser == nil
+        configuration.hasOtherUsers = runner?.rootlessUser?.hasOtherUsers ?? true
+        configuration.hasUsersToGive = runner?.rootlessUser == nil
         configuration.takesTasks = settings.takesTasks
         return configuration
     }

@@ -128,11 +128,11 @@ struct DataDirectory: ~Copyable {
 
     /// Refuses a directory whose disk has too little room for a node to begin its life there.
     func checkRoom() throws {
-        guard let left = DiskRoom(of: path)?.sizeBytes else { return }
-        guard left >= DiskRoom.sizeBytesMin else {
+        guard let left = DiskSpace(of: path)?.sizeBytes else { return }
+        guard left >= DiskSpace.sizeBytesMin else {
             throw StartFailure(
                 "--data-dir \(path): the disk is full (\(left >> 20) MiB free, a node needs at "
-                    + "least \(DiskRoom.sizeBytesMin >> 20) MiB); free up space, or choose a "
+                    + "least \(DiskSpace.sizeBytesMin >> 20) MiB); free up space, or choose a "
                     + "directory on another disk")
         }
     }

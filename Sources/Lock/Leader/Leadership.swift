@@ -29,7 +29,7 @@ struct Leadership: Sendable {
 
     /// Asks for a signature if the commit index has passed the `known` watermark.
     mutating func signWatermark(
-        of log: ReplicatedLog, above known: LockFloor?, at now: Instant,
+        of log: ReplicatedLog, above known: CommitWatermark?, at now: Instant,
         emit: (LockEffect) -> Void
     ) {
         let mark = FencingToken(generation: log.generation, index: log.engine.commitIndex)

@@ -88,7 +88,7 @@ package struct LockRecovery: Sendable {
 }
 
 /// Why the lock is not to be begun anew on a node, by what it hears of the others.
-package enum LockRecoveryHindrance: Hashable, Sendable {
+package enum RecoveryRefusal: Hashable, Sendable {
     /// The generations are used up: somebody has lied about them for days.
     case noGenerationLeft
     /// The node's disk has lost its part of the log: it can't tell who votes, and others may.

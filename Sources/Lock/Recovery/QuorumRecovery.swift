@@ -109,7 +109,7 @@ struct QuorumRecovery: Sendable {
     }
 
     /// Gives up a poll, or a forced generation that no other node has heard of yet.
-    mutating func abort(because reason: LockRecoveryHindrance, emit: (LockEffect) -> Void) {
+    mutating func abort(because reason: RecoveryRefusal, emit: (LockEffect) -> Void) {
         guard poll != nil || unwritten != nil else { return }
         poll = nil
         unwritten = nil
@@ -138,7 +138,7 @@ struct QuorumRecovery: Sendable {
     /// Consent aborts this node's own recovery.
     mutating func answerPoll(
         of sender: NodeID, logEnd end: RaftLogEnd, view: QuorumView,
-        ownRefusal: LockRecoveryHindrance?, emit: (LockEffect) -> Void
+        ownRefusal: RecoveryRefusal?, emit: (LockEffect) -> Void
     ) -> LockRecoveryObjection? {
         if view.hasQuorumContact { return .inTouch }
         let ranksHigher = view.logEnd > end || view.logEnd == end && view.id < sender
@@ -185,7 +185,7 @@ struct QuorumRecovery: Sendable {
     /// smallest ID must.
     func refusal(
         view: QuorumView, isPermanentNonVoter: Bool, isBehind: Bool, at now: Instant
-    ) -> LockRecoveryHindrance? {
+    ) -> RecoveryRefusal? {
         guard view.generation <= .max - ForcedGeneration.lostLogStep - ForcedGeneration.spread
         else { return .noGenerationLeft }
         guard !isPermanentNonVoter || view.members.reachablePeers.isEmpty else { return .lostLog }

@@ -61,11 +61,11 @@ struct RollbackGuard: Sendable {
     private var phase = Phase.settled
     private var grace: GracePeriod?
     /// The highest watermark that a known voter has signed.
-    private(set) var watermark: LockFloor?
+    private(set) var watermark: CommitWatermark?
     /// Watermarks of members that are not known to vote, one each.
     ///
     /// They only affect elections.
-    private var unproven: [NodeID: LockFloor] = [:]
+    private var unproven: [NodeID: CommitWatermark] = [:]
 
     /// Restores the watermark and starts the poll.
     ///
@@ -76,8 +76,8 @@ struct RollbackGuard: Sendable {
         hasNewKey: Bool, isMovedSoleVoter: Bool, at now: Instant
     ) throws(CodecError) {
         mutation = configuration.mutation
-        if let row = restored.value(of: LockFloor.key, in: .session) {
-            let stored = try LockFloor(decoding: row)
+        if let row = restored.value(of: CommitWatermark.key, in: .session) {
+            let stored = try CommitWatermark(decoding: row)
             if stored.mark.generation == log.generation { watermark = stored }
         }
         let isRestart = !log.needsBootstrap && !hasNewKey
@@ -162,7 +162,7 @@ struct RollbackGuard: Sendable {
 
     /// Asks for the signature of a received watermark to be checked, if the watermark would count.
     mutating func receive(
-        unchecked heard: LockFloor, from sender: NodeID, view: QuorumView,
+        unchecked heard: CommitWatermark, from sender: NodeID, view: QuorumView,
         emit: (LockEffect) -> Void
     ) {
         if sender != heard.signer, view.members[heard.signer] != nil {
@@ -178,13 +178,13 @@ struct RollbackGuard: Sendable {
     ///
     /// Only a voter's is stored.
     mutating func accept(
-        _ checked: LockFloor, view: QuorumView, writes: inout LockWriteQueue,
+        _ checked: CommitWatermark, view: QuorumView, writes: inout LockWriteQueue,
         emit: (LockEffect) -> Void
     ) {
         guard isHigher(checked, view: view) else { return }
         if view.isKnownVoter(checked.signer) {
             watermark = checked
-            writes.overwrite(row: LockFloor.key, with: checked.encoded, emit: emit)
+            writes.overwrite(row: CommitWatermark.key, with: checked.encoded, emit: emit)
         } else if countsUnproven(checked, view: view) {
             unproven[checked.signer] = checked
         }
@@ -279,12 +279,12 @@ struct RollbackGuard: Sendable {
 
     private func mayLead(_ end: RaftLogEnd) -> Bool { !isBehind(end) && !isOutdone(end) }
 
-    private func isHigher(_ other: LockFloor, view: QuorumView) -> Bool {
+    private func isHigher(_ other: CommitWatermark, view: QuorumView) -> Bool {
         other.mark.generation == view.generation && other.mark > watermark?.mark ?? .zero
     }
 
     /// Whether a watermark counts for elections although its signer is not known to vote.
-    private func countsUnproven(_ other: LockFloor, view: QuorumView) -> Bool {
+    private func countsUnproven(_ other: CommitWatermark, view: QuorumView) -> Bool {
         grace != nil && view.members[other.signer] != nil
             && other.mark > unproven[other.signer]?.mark ?? .zero
     }

@@ -27,7 +27,7 @@ extension LockNode {
     /// Sends this leader's new watermark to the other voters.
     ///
     /// Other members get it when they renew.
-    mutating func watermarkSigned(_ watermark: LockFloor, emit: (LockEffect) -> Void) {
+    mutating func watermarkSigned(_ watermark: CommitWatermark, emit: (LockEffect) -> Void) {
         rollback.accept(watermark, view: view, writes: &writes, emit: emit)
         for voter in log.engine.members.voters where voter != id {
             sendWatermark(to: voter, emit: emit)

@@ -25,7 +25,7 @@ extension BundleWriter {
                     + "\(field)); upgrade the node")
         }
         try checkOptions(spec.options)
-        try BundleWriter.checkUser(user, configuration.ordinaryUser)
+        try BundleWriter.checkUser(user, configuration.rootlessUser)
         let ids = [user.user, user.group] + user.otherGroups
         if spec.options.hasUserNamespace, let highest = ids.max(), highest >= Self.usersCount {
             throw RunnerError(
@@ -66,7 +66,7 @@ extension BundleWriter {
 
     /// Makes sure that a user and his groups are somebody on this node.
     static func checkUser(
-        _ user: ProcessUser, _ node: OrdinaryUser?
+        _ user: ProcessUser, _ node: RootlessUser?
     ) throws(RunnerError) {
         guard let node, !node.has(user) else { return }
         throw RunnerError(
@@ -89,7 +89,7 @@ extension BundleWriter {
                 "host networking is not allowed on this node; start the daemon with "
                     + "--allow-host-network to allow it")
         }
-        guard !options.hasUserNamespace || configuration.ordinaryUser == nil else {
+        guard !options.hasUserNamespace || configuration.rootlessUser == nil else {
             throw RunnerError(
                 "--userns is not available on a rootless node, where root in a task already maps "
                     + "to the daemon's user; remove the option, or use a node that runs as root")

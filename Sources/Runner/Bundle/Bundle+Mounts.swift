@@ -51,7 +51,7 @@ extension BundleWriter {
     /// Who is not root may not mount the kernel's view of a network that is not his own.
     private func systemMount(_ spec: TaskSpec) -> [String: Any] {
         let options = ["nosuid", "noexec", "nodev"]
-        return spec.options.network == .host && configuration.ordinaryUser != nil
+        return spec.options.network == .host && configuration.rootlessUser != nil
             ? mount("/sys", "bind", "/sys", ["rbind", "rro"] + options)
             : mount("/sys", "sysfs", "sysfs", options + ["ro"])
     }

@@ -46,7 +46,7 @@ extension ContainerRunner {
     static func claim(_ configuration: RunnerConfiguration) throws(RunnerError) {
         let runDirectory = RunnerConfiguration.ordinaryRunDirectory(
             for: configuration.dataDirectory)
-        guard configuration.ordinaryUser != nil else {
+        guard configuration.rootlessUser != nil else {
             guard Files.names(in: "\(runDirectory)/bundles").isEmpty else {
                 throw RunnerError(
                     "--data-dir \(configuration.dataDirectory): has containers of a rootless "
@@ -61,7 +61,7 @@ extension ContainerRunner {
             Files.remove("\(above)/\(name)")
         }
         try Files.makeDirectory(runDirectory)
-        try OrdinaryUser.leaveMark(in: runDirectory)
+        try RootlessUser.leaveMark(in: runDirectory)
     }
 
     private func removeOrphan(_ paths: ContainerPaths) {

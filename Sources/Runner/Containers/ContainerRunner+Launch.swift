@@ -112,7 +112,7 @@ extension ContainerRunner {
         var arguments: [String] = []
         if let hidden = cgroups.hidden { arguments += ["--hide", hidden] }
         if spec.options.hasUserNamespace { arguments += ["--users", "/proc/\(sandbox.process)"] }
-        if configuration.ordinaryUser != nil { arguments += ["--user-attributes"] }
+        if configuration.rootlessUser != nil { arguments += ["--user-attributes"] }
         arguments += mountArguments(plan, paths) + ["--"]
         arguments += [
             configuration.conmon, "--api-version", "1", "-c", id, "-u", id, "-n", id, "-r",

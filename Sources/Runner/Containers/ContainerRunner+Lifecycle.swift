@@ -135,7 +135,7 @@ extension ContainerRunner {
             if Files.exists(paths.exitFile) { return finish(id) }
             // Asked first: what the runtime then removes makes room for that much.
             let isUnwritten =
-                entry.isStarted && !hasLostGuard(id) && DiskRoom.isMissing(beside: paths.exitFile)
+                entry.isStarted && !hasLostGuard(id) && DiskSpace.isMissing(beside: paths.exitFile)
             destroy(paths)
             if isUnwritten { return fail(id, ContainerRunner.endUnwritten) }
             end(id, .vanished(ContainerRunner.monitorDied))
@@ -165,7 +165,7 @@ extension ContainerRunner {
     /// is not the task's where none can be made.
     func failUnlessHindered(_ id: ContainerID, _ failure: ContainerFailure) {
         // Of a layer with a limit the file system tells what is left of that.
-        let isDiskFull = failure.code == 125 && DiskRoom(of: quota.directory)?.isFull == true
+        let isDiskFull = failure.code == 125 && DiskSpace(of: quota.directory)?.isFull == true
         // Whoever misses a program has looked for it: the runtime works.
         let isProgramMissing = failure.code == 127
         guard isDiskFull || !isProgramMissing && !canMakeAny() else {

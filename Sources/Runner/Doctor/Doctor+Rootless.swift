@@ -3,7 +3,7 @@ import Glibc
 /// Checks for a rootless node.
 extension Doctor {
     /// What an unprivileged user can do on this machine.
-    package struct UserRights: Equatable, Sendable {
+    package struct RootlessStatus: Equatable, Sendable {
         /// Why the user cannot create containers; `nil` when nothing prevents it.
         package var obstacle: String?
         /// How many UIDs are available to tasks.
@@ -18,10 +18,10 @@ extension Doctor {
     /// Looks at the user who runs this, for a node whose data are to be in `directory`; `nil` for root.
     ///
     /// What exists of the path is tried out.
-    static func ordinaryUser(_ directory: String) -> UserRights? {
+    static func rootlessUser(_ directory: String) -> RootlessStatus? {
         guard geteuid() != 0 else { return nil }
         let given = RootlessSetup.given()
-        var found = UserRights(
+        var found = RootlessStatus(
             obstacle: nil, userCount: given.maps.users.count, remedy: given.remedy)
         do {
             let launcher = try Programs.own("magpie-launch")
@@ -30,7 +30,7 @@ extension Doctor {
             let place = String(
                 decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
             defer { Files.remove(place) }
-            try OrdinaryUser.probe(launcher, RootlessSetup.arguments(given), in: place)
+            try RootlessUser.probe(launcher, RootlessSetup.arguments(given), in: place)
         } catch {
             found.obstacle = "\(error)"
         }
@@ -53,7 +53,7 @@ extension Doctor {
     }
 
     /// The findings for a rootless node.
-    static func examine(_ user: UserRights) -> [Finding] {
+    static func examine(_ user: RootlessStatus) -> [Finding] {
         var findings = [
             user.obstacle.map { Finding(subject: "rights", level: .error, message: $0) }
                 ?? Finding(

@@ -25,7 +25,7 @@ package enum Doctor {
     /// What is looked at.
     package struct Machine: Sendable {
         /// Who looks at it; `nil` for root.
-        package var ordinaryUser: UserRights?
+        package var rootlessUser: RootlessStatus?
         /// The names of programs that were found.
         package var programs: Set<String>
         /// Whether the seccomp profile is there.
@@ -70,7 +70,7 @@ package enum Doctor {
         for name in ["magpie-launch", "magpie-guard"]
         where (try? Programs.own(name)) != nil { programs.insert(name) }
         return Machine(
-            ordinaryUser: ordinaryUser(directory), programs: programs,
+            rootlessUser: rootlessUser(directory), programs: programs,
             hasSeccompProfile: Files.exists(RunnerConfiguration.seccompProfileUsual),
             cgroups: mode, controllers: Set(names ?? hierarchies), countsSwap: groups.countsSwap,
             limitsDisk: DiskQuota(directory: existing(directory)).isEnforced)
@@ -88,11 +88,11 @@ package enum Doctor {
                     "magpie-guard", "kills containers when the lease expires",
                     "install it next to the daemon", machine),
             ] + [profile(machine)]
-            + (machine.ordinaryUser == nil ? limits(machine) : rootlessLimits)
+            + (machine.rootlessUser == nil ? limits(machine) : rootlessLimits)
     }
 
     private static func rights(_ machine: Machine) -> [Finding] {
-        machine.ordinaryUser.map { examine($0) }
+        machine.rootlessUser.map { examine($0) }
             ?? [Finding(subject: "rights", level: .ok, message: "root")]
     }
 

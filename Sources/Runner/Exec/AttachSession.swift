@@ -41,7 +41,7 @@ final class AttachSession: SessionEndpoint {
         return ends
     }
 
-    func ended() -> CallEnd { .exited(0) }
+    func ended() -> ExecSessionEnd { .exited(0) }
 
     func close() {}
 

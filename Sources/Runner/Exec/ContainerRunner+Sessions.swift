@@ -17,8 +17,8 @@ extension ContainerRunner {
 
     /// Carries a call's command out, or refuses it; answers exactly once, from any thread.
     package func call(
-        _ id: ContainerID, _ key: CallKey, _ command: CallCommand,
-        _ answer: @escaping @Sendable (CallAnswer) -> Void
+        _ id: ContainerID, _ key: ExecSessionKey, _ command: ExecSessionCommand,
+        _ answer: @escaping @Sendable (ExecSessionReply) -> Void
     ) {
         if case .open(let target) = command {
             return pool.async { [self] in answer(open(id, key, target)) }
@@ -35,7 +35,9 @@ extension ContainerRunner {
         call.pump.handle(command, answer)
     }
 
-    private func open(_ id: ContainerID, _ key: CallKey, _ target: CallTarget) -> CallAnswer {
+    private func open(_ id: ContainerID, _ key: ExecSessionKey, _ target: ExecSessionTarget)
+        -> ExecSessionReply
+    {
         if let call = lock.withLock({ calls[key] }), call.container == id {
             return call.pump.opened
         }
@@ -49,8 +51,8 @@ extension ContainerRunner {
     }
 
     private func open(
-        _ id: ContainerID, _ key: CallKey, _ program: CallProgram
-    ) -> CallAnswer {
+        _ id: ContainerID, _ key: ExecSessionKey, _ program: ExecProgram
+    ) -> ExecSessionReply {
         let pump: SessionPump? = lock.withLock {
             let count = calls.values.count { !$0.isInput }
             guard calls[key] == nil, count < ContainerRunner.execSessionsMax else { return nil }
@@ -72,7 +74,7 @@ extension ContainerRunner {
         return .opened(inputAt: 0)
     }
 
-    private func openInput(_ id: ContainerID, _ key: CallKey) -> CallAnswer {
+    private func openInput(_ id: ContainerID, _ key: ExecSessionKey) -> ExecSessionReply {
         let pump: SessionPump? = lock.withLock {
             guard let pump = inputs[id] else { return nil }
             // Whoever comes last has it: a client that has lost its node comes back by another one.

@@ -11,8 +11,8 @@ struct ExecProcessSpec {
     /// - Throws: `ContainerFailure` 127 or 126 when there is no such program, or none that can be
     ///   executed; `RunnerError` for a user that is unknown there.
     init(
-        _ program: CallProgram, in paths: ContainerPaths, beside process: Int32, mark: String,
-        on node: OrdinaryUser?
+        _ program: ExecProgram, in paths: ContainerPaths, beside process: Int32, mark: String,
+        on node: RootlessUser?
     ) throws {
         guard let bytes = Files.read("\(paths.bundle)/config.json"),
             let document = try JSONSerialization.jsonObject(with: Data(bytes)) as? [String: Any],

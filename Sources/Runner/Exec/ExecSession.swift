@@ -16,13 +16,13 @@ final class ExecSession: SessionEndpoint {
 
     private let runner: ContainerRunner
     private let paths: ContainerPaths
-    private let program: CallProgram
+    private let program: ExecProgram
     private let number: UInt64
     private var runtime: pid_t?
     private var session: pid_t?
 
     init(
-        _ runner: ContainerRunner, _ paths: ContainerPaths, _ program: CallProgram,
+        _ runner: ContainerRunner, _ paths: ContainerPaths, _ program: ExecProgram,
         number: UInt64
     ) {
         self.runner = runner
@@ -44,7 +44,7 @@ final class ExecSession: SessionEndpoint {
             }
             let specification = try ExecProcessSpec(
                 program, in: paths, beside: process, mark: "\(ExecSession.mark)=\(number)",
-                on: runner.configuration.ordinaryUser)
+                on: runner.configuration.rootlessUser)
             try Files.write(Array(specification.json), to: file("json"))
             return try spawn()
         } catch let failure as ContainerFailure {
@@ -137,7 +137,7 @@ final class ExecSession: SessionEndpoint {
 
     // MARK: End
 
-    func ended() -> CallEnd {
+    func ended() -> ExecSessionEnd {
         guard let runtime else { return .exited(255) }
         let code = Spawner.wait(for: runtime)
         self.runtime = nil

@@ -11,7 +11,7 @@ protocol SessionEndpoint: AnyObject {
     /// Makes the other end, and says by which descriptors it is reached; the pump closes them.
     func open() throws(ContainerFailure) -> SessionPump.Ends
     /// The program has ended: how.
-    func ended() -> CallEnd
+    func ended() -> ExecSessionEnd
     /// Nobody listens any more: what belongs to the call alone is to end.
     func close()
     /// The client's terminal has this size now.
@@ -23,7 +23,7 @@ protocol SessionEndpoint: AnyObject {
 /// Both directions have backpressure: output that the client has not fetched stays in the program's
 /// pipe, and input that the program has not read stays with the client.
 final class SessionPump: @unchecked Sendable {
-    typealias Answer = @Sendable (CallAnswer) -> Void
+    typealias Answer = @Sendable (ExecSessionReply) -> Void
 
     /// The descriptors at the program's side; -1 for one that is not there.
     struct Ends {
@@ -65,9 +65,9 @@ final class SessionPump: @unchecked Sendable {
     private let lock = NSLock()
     private let over = DispatchSemaphore(value: 0)
 
-    private var output = CallOutputBuffer()
-    private var input = CallInputBuffer()
-    private var end: CallEnd?
+    private var output = ExecOutputBuffer()
+    private var input = ExecInputBuffer()
+    private var end: ExecSessionEnd?
     private var reader: Waiting?
     private var writer: Waiting?
     private var sizeWanted: TerminalSize?
@@ -77,7 +77,7 @@ final class SessionPump: @unchecked Sendable {
 
     /// The thread's own.
     private var ends = Ends()
-    private var pendingEnd: CallEnd?
+    private var pendingEnd: ExecSessionEnd?
     private var drainUntil: ContinuousClock.Instant?
 
     init(_ endpoint: any SessionEndpoint, endsWithSilence: Bool, silenceMax: Duration) {
@@ -102,7 +102,7 @@ final class SessionPump: @unchecked Sendable {
     // MARK: What the client wants
 
     /// Carries a command out, or refuses it; answers exactly once.
-    func handle(_ command: CallCommand, _ answer: @escaping Answer) {
+    func handle(_ command: ExecSessionCommand, _ answer: @escaping Answer) {
         let ready: [() -> Void] = lock.withLock {
             lastHeard = .now
             if let refusal { return [{ answer(refusal) }] }
@@ -123,7 +123,7 @@ final class SessionPump: @unchecked Sendable {
     }
 
     /// What tells a client that it is connected.
-    var opened: CallAnswer {
+    var opened: ExecSessionReply {
         lock.withLock {
             lastHeard = .now
             return refusal ?? .opened(inputAt: input.taken)
@@ -131,7 +131,7 @@ final class SessionPump: @unchecked Sendable {
     }
 
     /// What every command is answered once nothing can come of it.
-    private var refusal: CallAnswer? {
+    private var refusal: ExecSessionReply? {
         if isGone || wake < 0 { return SessionPump.gone }
         return input.isAbandoned ? SessionPump.abandoned : nil
     }
@@ -147,8 +147,8 @@ final class SessionPump: @unchecked Sendable {
         rouse()
     }
 
-    private static let gone = CallAnswer.refused(.gone, "the session has ended")
-    private static let abandoned = CallAnswer.refused(
+    private static let gone = ExecSessionReply.refused(.gone, "the session has ended")
+    private static let abandoned = ExecSessionReply.refused(
         .gone, "the task's input was closed because no client was attached for too long")
 
     private func read(
@@ -159,7 +159,7 @@ final class SessionPump: @unchecked Sendable {
             steps.append { earlier.answer(.output([], next: earlier.place, end: nil)) }
         }
         reader = Waiting(
-            place: place, until: .now + min(wait, CallCommand.readWaitMax), answer: answer)
+            place: place, until: .now + min(wait, ExecSessionCommand.readWaitMax), answer: answer)
         return steps + readerSteps(isOver: wait <= .zero)
     }
 
@@ -180,7 +180,7 @@ final class SessionPump: @unchecked Sendable {
     private func write(
         _ bytes: [UInt8], at place: UInt64, isEnd: Bool, _ answer: @escaping Answer
     ) -> [() -> Void] {
-        guard bytes.count <= CallCommand.chunkSizeBytesMax,
+        guard bytes.count <= ExecSessionCommand.chunkSizeBytesMax,
             input.take(bytes, at: place, isEnd: isEnd)
         else {
             let reason =
@@ -195,7 +195,7 @@ final class SessionPump: @unchecked Sendable {
             return steps + [{ answer(.taken(upTo: taken)) }]
         }
         // No room at all: the answer waits for some, so that nobody asks again and again.
-        writer = Waiting(until: .now + CallCommand.writeWaitMax, answer: answer)
+        writer = Waiting(until: .now + ExecSessionCommand.writeWaitMax, answer: answer)
         return steps
     }
 

@@ -178,7 +178,7 @@ extension ContainerRunner {
 
     /// Whether the disk can hold output that is only kept until it was read.
     private var hasRoomForUnread: Bool {
-        let left = DiskRoom(of: configuration.dataDirectory)?.sizeBytes ?? 0
+        let left = DiskSpace(of: configuration.dataDirectory)?.sizeBytes ?? 0
         return left >= RunnerConfiguration.logRoomBytesMin
     }
 }

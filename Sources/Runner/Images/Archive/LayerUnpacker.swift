@@ -14,7 +14,7 @@ struct LayerUnpacker: ~Copyable {
     private let limits: ImageLimits
     private let isPrivileged = geteuid() == 0
     /// Who there is on an ordinary user's node; what is another's belongs to root there.
-    private let node: OrdinaryUser?
+    private let node: RootlessUser?
     /// The first owner who is nobody on this node.
     private(set) var foreigner: String?
     /// The directory of the last member: the next one is mostly in the same.
@@ -38,7 +38,7 @@ struct LayerUnpacker: ~Copyable {
 
     /// Begins with a directory that is there, and empty.
     init(
-        root path: String, limits: ImageLimits, node: OrdinaryUser? = .current
+        root path: String, limits: ImageLimits, node: RootlessUser? = .current
     ) throws(ImageError) {
         self.node = node
         root = Glibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)

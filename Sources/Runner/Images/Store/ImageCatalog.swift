@@ -175,7 +175,7 @@ struct ImageCatalog {
 
     /// Whether an image was unpacked with the users that this node has now: its files have their owners.
     static func isOurs(_ path: String) -> Bool {
-        Files.text("\(path)/\(usersMark)") == OrdinaryUser.current?.mark
+        Files.text("\(path)/\(usersMark)") == RootlessUser.current?.mark
     }
 
     /// Names this boot of the machine.

@@ -57,7 +57,7 @@ extension ImageStore {
     /// overflows a disk which otherwise has room is too large for it.
     func isAtFault(for error: ImageError, unpacking image: ImageDigest) -> Bool {
         if error.isNodeFault { return true }
-        if error.code == .noSpace { return DiskRoom(of: directory)?.isFull != false }
+        if error.code == .noSpace { return DiskSpace(of: directory)?.isFull != false }
         let missing = try? lock.withLock { catalog }.missing(of: image)
         return missing?.isEmpty != true
     }
@@ -92,7 +92,7 @@ extension ImageStore {
             }
             let (size, foreigner) = try unpackLayers(manifest, configuration, into: root)
             try Files.put(Array("\(size)".utf8), at: "\(work)/size")
-            if let mark = OrdinaryUser.current?.mark {
+            if let mark = RootlessUser.current?.mark {
                 try Files.put(Array(mark.utf8), at: "\(work)/\(ImageCatalog.usersMark)")
             }
             if let foreigner { try Files.put(Array(foreigner.utf8), at: "\(work)/foreigner") }

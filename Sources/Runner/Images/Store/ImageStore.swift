@@ -117,7 +117,7 @@ package final class ImageStore: @unchecked Sendable {
             trash.empty()
             isEmptied.signal()
         }
-        while DiskRoom(of: directory)?.isFull == true,
+        while DiskSpace(of: directory)?.isFull == true,
             isEmptied.wait(timeout: .now() + .milliseconds(10)) == .timedOut
         {}
     }

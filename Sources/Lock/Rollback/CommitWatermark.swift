@@ -3,7 +3,7 @@ package import Model
 /// How far the log is committed at least, as a voter that led it has signed.
 ///
 /// A voter whose disk was rolled back does not know what it has forgotten; others do.
-package struct LockFloor: Hashable, Sendable {
+package struct CommitWatermark: Hashable, Sendable {
     /// The lock's generation, and the index of an entry that is committed in it.
     package var mark: FencingToken
     /// Who led when it was committed.
@@ -30,7 +30,7 @@ package struct LockFloor: Hashable, Sendable {
     }
 }
 
-extension LockFloor: WireCodable {
+extension CommitWatermark: WireCodable {
     static let key: [UInt8] = [3]
 
     /// Writes mark, signer and signature.
@@ -44,7 +44,7 @@ extension LockFloor: WireCodable {
     package init(from reader: inout ByteReader) throws(CodecError) {
         let mark = try FencingToken(from: &reader)
         let signer = try NodeID(from: &reader)
-        let signature = Array(try reader.blob(max: LockFloor.signatureSizeBytesMax))
+        let signature = Array(try reader.blob(max: CommitWatermark.signatureSizeBytesMax))
         self.init(mark: mark, signer: signer, signature: signature)
     }
 }

@@ -1,10 +1,10 @@
 /// Output of a call's program that its client has not confirmed yet.
-package struct CallOutputBuffer: Sendable {
+package struct ExecOutputBuffer: Sendable {
     /// The place of the first byte that is still here.
     package private(set) var begin: UInt64 = 0
     /// The place behind the last one.
     package private(set) var end: UInt64 = 0
-    private var runs: [CallOutput] = []
+    private var runs: [ExecSessionOutput] = []
 
     /// How many bytes wait for the client; the program waits with the next ones.
     package static let sizeBytesMax = 256 << 10
@@ -16,8 +16,8 @@ package struct CallOutputBuffer: Sendable {
 
     /// How many bytes more it takes.
     package var room: Int {
-        runs.count < CallOutputBuffer.runsMax
-            ? CallOutputBuffer.sizeBytesMax - Int(end - begin) : 0
+        runs.count < ExecOutputBuffer.runsMax
+            ? ExecOutputBuffer.sizeBytesMax - Int(end - begin) : 0
     }
 
     /// Adds what the program wrote; no more than there is room for.
@@ -28,7 +28,7 @@ package struct CallOutputBuffer: Sendable {
         if runs.last?.stream == stream {
             runs[runs.count - 1].bytes += taken
         } else {
-            runs.append(CallOutput(stream: stream, bytes: Array(taken)))
+            runs.append(ExecSessionOutput(stream: stream, bytes: Array(taken)))
         }
     }
 
@@ -37,17 +37,17 @@ package struct CallOutputBuffer: Sendable {
     /// - Returns: `nil` for a place that was forgotten, or that no output has reached.
     package mutating func read(
         from place: UInt64
-    ) -> (runs: [CallOutput], next: UInt64)? {
+    ) -> (runs: [ExecSessionOutput], next: UInt64)? {
         guard place >= begin, place <= end else { return nil }
         forget(upTo: place)
-        var left = CallCommand.chunkSizeBytesMax
-        var found: [CallOutput] = []
+        var left = ExecSessionCommand.chunkSizeBytesMax
+        var found: [ExecSessionOutput] = []
         for run in runs where left > 0 {
             let part = run.bytes.prefix(left)
-            found.append(CallOutput(stream: run.stream, bytes: Array(part)))
+            found.append(ExecSessionOutput(stream: run.stream, bytes: Array(part)))
             left -= part.count
         }
-        return (found, place + UInt64(CallCommand.chunkSizeBytesMax - left))
+        return (found, place + UInt64(ExecSessionCommand.chunkSizeBytesMax - left))
     }
 
     private mutating func forget(upTo place: UInt64) {
@@ -64,7 +64,7 @@ package struct CallOutputBuffer: Sendable {
 }
 
 /// Input of a call's client that its program has not read yet.
-package struct CallInputBuffer: Sendable {
+package struct ExecInputBuffer: Sendable {
     /// Up to where input was taken.
     package private(set) var taken: UInt64 = 0
     /// Whether no more input will come.
@@ -81,7 +81,7 @@ package struct CallInputBuffer: Sendable {
     package init() {}
 
     /// Whether it takes more.
-    package var hasRoom: Bool { waiting.count < CallInputBuffer.sizeBytesMax }
+    package var hasRoom: Bool { waiting.count < ExecInputBuffer.sizeBytesMax }
 
     /// Takes input that begins at a place, as far as there is room; passes over what it has had.
     ///
@@ -96,7 +96,7 @@ package struct CallInputBuffer: Sendable {
         }
         guard !isEnded else { return false }
         let rest = bytes[Int(taken - place)...]
-        let part = rest.prefix(CallInputBuffer.sizeBytesMax - waiting.count)
+        let part = rest.prefix(ExecInputBuffer.sizeBytesMax - waiting.count)
         waiting += part
         taken += UInt64(part.count)
         if isEnd, part.count == rest.count { isEnded = true }

@@ -1,5 +1,5 @@
 /// Which tasks somebody means, by what people call them.
-package struct TaskChoice: Hashable, Sendable {
+package struct TaskFilter: Hashable, Sendable {
     /// Any of these names; with none, any task.
     package var names: [String]
     /// All of these labels: `KEY=VALUE`, or `KEY` whatever its value.

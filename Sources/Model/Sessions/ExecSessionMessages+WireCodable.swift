@@ -1,4 +1,4 @@
-extension CallKey: WireCodable {
+extension ExecSessionKey: WireCodable {
     /// Writes caller and number.
     package func encode(into writer: inout ByteWriter) {
         caller.encode(into: &writer)
@@ -26,14 +26,14 @@ extension TerminalSize: WireCodable {
     }
 }
 
-extension CallProgram: WireCodable {
+extension ExecProgram: WireCodable {
     /// Whether it is within the bounds that a reader keeps.
     package var isReadable: Bool {
         let texts = command + environment + [workingDirectory, user].compactMap { $0 }
-        return command.count <= CallProgram.listCountMax
-            && environment.count <= CallProgram.listCountMax
-            && texts.allSatisfy { $0.utf8.count <= CallProgram.textSizeBytesMax }
-            && texts.reduce(0) { $0 + $1.utf8.count } <= CallProgram.sizeBytesMax
+        return command.count <= ExecProgram.listCountMax
+            && environment.count <= ExecProgram.listCountMax
+            && texts.allSatisfy { $0.utf8.count <= ExecProgram.textSizeBytesMax }
+            && texts.reduce(0) { $0 + $1.utf8.count } <= ExecProgram.sizeBytesMax
     }
 
     /// Writes all of it; what is absent as an empty text.
@@ -49,11 +49,11 @@ extension CallProgram: WireCodable {
 
     /// Reads a program within its bounds.
     package init(from reader: inout ByteReader) throws(CodecError) {
-        self.init(command: try CallProgram.texts(from: &reader))
-        environment = try CallProgram.texts(from: &reader)
-        let directory = try reader.string(max: CallProgram.textSizeBytesMax)
+        self.init(command: try ExecProgram.texts(from: &reader))
+        environment = try ExecProgram.texts(from: &reader)
+        let directory = try reader.string(max: ExecProgram.textSizeBytesMax)
         workingDirectory = directory.isEmpty ? nil : directory
-        let name = try reader.string(max: CallProgram.textSizeBytesMax)
+        let name = try reader.string(max: ExecProgram.textSizeBytesMax)
         user = name.isEmpty ? nil : name
         hasInput = try reader.bool()
         terminal = try reader.bool() ? try TerminalSize(from: &reader) : nil
@@ -67,7 +67,7 @@ extension CallProgram: WireCodable {
     }
 }
 
-extension CallCommand: WireCodable {
+extension ExecSessionCommand: WireCodable {
     /// Writes which command it is, and what belongs to it.
     package func encode(into writer: inout ByteWriter) {
         switch self {
@@ -96,14 +96,14 @@ extension CallCommand: WireCodable {
     /// Reads a command within its bounds.
     package init(from reader: inout ByteReader) throws(CodecError) {
         switch try reader.byte() {
-        case 1: self = .open(.program(try CallProgram(from: &reader)))
+        case 1: self = .open(.program(try ExecProgram(from: &reader)))
         case 2: self = .open(.input)
         case 3:
             let place = try reader.varint()
-            let wait = try reader.varint(max: UInt64(CallCommand.readWaitMax.nanoseconds))
+            let wait = try reader.varint(max: UInt64(ExecSessionCommand.readWaitMax.nanoseconds))
             self = .read(from: place, waitAtMost: .nanoseconds(Int64(wait)))
         case 4:
-            let bytes = Array(try reader.blob(max: CallCommand.chunkSizeBytesMax))
+            let bytes = Array(try reader.blob(max: ExecSessionCommand.chunkSizeBytesMax))
             let place = try reader.varint()
             self = .write(bytes, at: place, isEnd: try reader.bool())
         case 5: self = .resize(try TerminalSize(from: &reader))
@@ -113,7 +113,7 @@ extension CallCommand: WireCodable {
     }
 }
 
-extension CallAnswer: WireCodable {
+extension ExecSessionReply: WireCodable {
     /// The longest reason for a refusal or a failure, in bytes.
     private static let textSizeBytesMax = 16 << 10
 
@@ -138,7 +138,7 @@ extension CallAnswer: WireCodable {
             case .failed(let failure):
                 writer.byte(2)
                 writer.signed(Int64(failure.code))
-                writer.string(CallAnswer.cut(failure.message))
+                writer.string(ExecSessionReply.cut(failure.message))
             }
         case .taken(let place):
             writer.byte(3)
@@ -148,7 +148,7 @@ extension CallAnswer: WireCodable {
         case .refused(let refusal, let reason):
             writer.byte(5)
             writer.byte(refusal.rawValue)
-            writer.string(CallAnswer.cut(reason))
+            writer.string(ExecSessionReply.cut(reason))
         }
     }
 
@@ -157,26 +157,28 @@ extension CallAnswer: WireCodable {
         switch try reader.byte() {
         case 1: self = .opened(inputAt: try reader.varint())
         case 2:
-            var left = CallCommand.chunkSizeBytesMax
-            let runs = try reader.list(max: CallOutputBuffer.runsMax) {
+            var left = ExecSessionCommand.chunkSizeBytesMax
+            let runs = try reader.list(max: ExecOutputBuffer.runsMax) {
                 (reader) throws(CodecError) in
                 guard let stream = LogStream(rawValue: try reader.byte()) else { throw .malformed }
                 let bytes = Array(try reader.blob(max: left))
                 left -= bytes.count
-                return CallOutput(stream: stream, bytes: bytes)
+                return ExecSessionOutput(stream: stream, bytes: bytes)
             }
             let next = try reader.varint()
-            self = .output(runs, next: next, end: try CallAnswer.end(from: &reader))
+            self = .output(runs, next: next, end: try ExecSessionReply.end(from: &reader))
         case 3: self = .taken(upTo: try reader.varint())
         case 4: self = .done
         case 5:
-            guard let refusal = CallRefusal(rawValue: try reader.byte()) else { throw .malformed }
-            self = .refused(refusal, try reader.string(max: CallAnswer.textSizeBytesMax))
+            guard let refusal = ExecSessionRefusal(rawValue: try reader.byte()) else {
+                throw .malformed
+            }
+            self = .refused(refusal, try reader.string(max: ExecSessionReply.textSizeBytesMax))
         default: throw .malformed
         }
     }
 
-    private static func end(from reader: inout ByteReader) throws(CodecError) -> CallEnd? {
+    private static func end(from reader: inout ByteReader) throws(CodecError) -> ExecSessionEnd? {
         switch try reader.byte() {
         case 0: return nil
         case 1:

@@ -6,7 +6,7 @@ import Model
 ///
 /// The daemon and everything that it starts run in that namespace, where they have the capabilities
 /// needed to create containers. A restarted daemon joins the namespace of its existing containers.
-package struct OrdinaryUser: Hashable, Sendable {
+package struct RootlessUser: Hashable, Sendable {
     /// The users that the node has for its tasks; the node's own is 0.
     let users: UserMap
     /// The groups.
@@ -16,7 +16,7 @@ package struct OrdinaryUser: Hashable, Sendable {
     private static let variable = "MAGPIE_ORDINARY_USER"
 
     /// Who this process is; `nil` for one that is root, or that has not entered its namespace.
-    package static let current: OrdinaryUser? = {
+    package static let current: RootlessUser? = {
         guard geteuid() == 0, let text = getenv(variable), let id = UInt64(String(cString: text))
         else { return nil }
         let users = UserMap(text: Files.text("/proc/self/uid_map") ?? "")
@@ -24,7 +24,7 @@ package struct OrdinaryUser: Hashable, Sendable {
         guard id != 0, let root = users.ranges.first, root.inside == 0, root.outside == id else {
             return nil
         }
-        return OrdinaryUser(
+        return RootlessUser(
             users: users, groups: UserMap(text: Files.text("/proc/self/gid_map") ?? ""))
     }()
 

@@ -1,7 +1,7 @@
 import Glibc
 
 /// The free space on a directory's file system.
-package struct DiskRoom: Sendable {
+package struct DiskSpace: Sendable {
     /// How much can still be written, in bytes.
     package let sizeBytes: UInt64
     /// How many files can still be made; `nil` where nobody counts them.
@@ -46,7 +46,7 @@ package struct DiskRoom: Sendable {
 
     /// Whether a node should take in nothing more.
     package var isFull: Bool {
-        isReadOnly || sizeBytes < DiskRoom.sizeBytesMin
-            || fileCount.map { $0 < DiskRoom.fileCountMin } == true
+        isReadOnly || sizeBytes < DiskSpace.sizeBytesMin
+            || fileCount.map { $0 < DiskSpace.fileCountMin } == true
     }
 }

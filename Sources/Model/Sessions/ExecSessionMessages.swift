@@ -1,5 +1,5 @@
 /// Names a call: a client's connection to a program in a task, by way of the node that it asks.
-package struct CallKey: Hashable, Comparable, Sendable {
+package struct ExecSessionKey: Hashable, Comparable, Sendable {
     /// The node that asks for its client.
     package var caller: NodeID
     /// Drawn by that node, different for each of its calls.
@@ -12,21 +12,21 @@ package struct CallKey: Hashable, Comparable, Sendable {
     }
 
     /// Orders by caller, then by number.
-    package static func < (left: CallKey, right: CallKey) -> Bool {
+    package static func < (left: ExecSessionKey, right: ExecSessionKey) -> Bool {
         (left.caller, left.number) < (right.caller, right.number)
     }
 }
 
 /// What is at the other end of a call.
-package enum CallTarget: Hashable, Sendable {
+package enum ExecSessionTarget: Hashable, Sendable {
     /// Another program, started in the task's container and ended with the call.
-    case program(CallProgram)
+    case program(ExecProgram)
     /// The task's own input and terminal; its output is in its log.
     case input
 }
 
 /// A program to be started beside that of a task.
-package struct CallProgram: Hashable, Sendable {
+package struct ExecProgram: Hashable, Sendable {
     /// The program and its arguments.
     package var command: [String]
     /// `KEY=VALUE` settings on top of the task's own.
@@ -70,9 +70,9 @@ package struct TerminalSize: Hashable, Sendable {
 /// What a node asks of the node that runs the task.
 ///
 /// Each may be repeated: input and output carry their places, so that a repetition changes nothing.
-package enum CallCommand: Hashable, Sendable {
+package enum ExecSessionCommand: Hashable, Sendable {
     /// Begin the call. Answered by `opened`.
-    case open(CallTarget)
+    case open(ExecSessionTarget)
     /// Hand over output from this place on, in bytes; what lies before it may be forgotten. Waits for
     /// output up to the given time. Answered by `output`.
     case read(from: UInt64, waitAtMost: Duration)
@@ -95,21 +95,21 @@ package enum CallCommand: Hashable, Sendable {
 }
 
 /// What came of a call's command.
-package enum CallAnswer: Hashable, Sendable {
+package enum ExecSessionReply: Hashable, Sendable {
     /// The call has begun, or went on; input is taken from this place on.
     case opened(inputAt: UInt64)
     /// Output, and the place where it ends; the program's end once all output was handed over.
-    case output([CallOutput], next: UInt64, end: CallEnd?)
+    case output([ExecSessionOutput], next: UInt64, end: ExecSessionEnd?)
     /// Input up to this place was taken; the rest is to be sent again.
     case taken(upTo: UInt64)
     /// Done.
     case done
     /// Can't be done, and why, in words for a person.
-    case refused(CallRefusal, String)
+    case refused(ExecSessionRefusal, String)
 }
 
 /// Why a call's command was refused.
-package enum CallRefusal: UInt8, Hashable, Sendable {
+package enum ExecSessionRefusal: UInt8, Hashable, Sendable {
     /// The task does not run here, or the call has ended.
     case gone = 1
     /// There are as many calls as the node takes.
@@ -119,7 +119,7 @@ package enum CallRefusal: UInt8, Hashable, Sendable {
 }
 
 /// A run of output bytes of a call's program.
-package struct CallOutput: Hashable, Sendable {
+package struct ExecSessionOutput: Hashable, Sendable {
     /// Where the program wrote them; with a terminal always the standard output.
     package var stream: LogStream
     /// The bytes.
@@ -133,7 +133,7 @@ package struct CallOutput: Hashable, Sendable {
 }
 
 /// How a call's program came to its end.
-package enum CallEnd: Hashable, Sendable {
+package enum ExecSessionEnd: Hashable, Sendable {
     /// It has ended with this code: 128 + signal when one ended it.
     case exited(Int32)
     /// It could not be started: 125 our error, 126 it can't be executed, 127 there is none.
