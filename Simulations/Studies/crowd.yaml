@@ -11,5 +11,5 @@ policies:
 seeds: 3
 measures: [jain, imbalance, wait_p50, response_p95, lock_requests_per_task, claims_wasted, claim_delay_p50]
 plots:
-  - {plot: lines, title: Requests to the lock against the rank delay, x: rankDelay, y: lock_requests_per_task, series: nodes}
-  - {plot: lines, title: Fairness against the rank delay, x: rankDelay, y: jain, series: nodes}
+  - {plot: lines, title: Requests to the lock against the head start, x: rankDelay, y: lock_requests_per_task, series: nodes}
+  - {plot: lines, title: Fairness against the head start, x: rankDelay, y: jain, series: nodes}

@@ -16,7 +16,7 @@ plots:
     y: jain
     x-scale: log
   - plot: lines
-    title: Wasted claims
+    title: Claims that come too late
     x: slope
     y: claims_wasted
     x-scale: log
@@ -26,7 +26,7 @@ plots:
     y: lock_requests_per_task
     x-scale: log
   - plot: lines
-    title: Median wait
+    title: What a task waits for
     x: slope
     y: wait_p50
     x-scale: log

@@ -13,12 +13,12 @@ seeds: 3
 measures: [jain, wait_p50, claim_delay_p50, lock_requests_per_task, claims_wasted, response_p95]
 plots:
   - plot: lines
-    title: Requests to the lock against the rank delay
+    title: Requests to the lock against the head start
     x: rankDelay
     y: lock_requests_per_task
     series: slope
   - plot: lines
-    title: Fairness against the rank delay
+    title: Fairness against the head start
     x: rankDelay
     y: jain
     series: slope

@@ -15,7 +15,7 @@ plots:
     y: wait_p99
     y-scale: log
   - {plot: dots, title: Fairness at load 0.8, measure: jain, at: {load: 0.8}}
-  - {plot: dots, title: Requests to the lock at load 0.8, measure: lock_requests_per_task, at: {load: 0.8}}
+  - {plot: dots, title: Price in requests to the lock at load 0.8, measure: lock_requests_per_task, at: {load: 0.8}}
   - plot: distribution
     title: Distribution of the slowdown at load 0.8
     of: slowdown

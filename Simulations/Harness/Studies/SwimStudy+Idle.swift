@@ -27,16 +27,15 @@ extension SwimStudy {
         let busiest = perPeriod.max() ?? 0
         return detectionRows(probed, since: begin) + [
             SwimRow(
-                "packets per node per period", unit: "",
+                "packets a node and period", unit: "",
                 theory: theory.packetsPerPeriod, samples: perPeriod),
             SwimRow(
-                "packets per period, busiest node", unit: "",
+                "the same of the busiest node", unit: "",
                 theory: theory.packetsOfBusiest(periods: periods),
                 measured: busiest),
-            SwimRow("bytes per node per period", unit: "B", theory: nil, samples: bytes),
+            SwimRow("bytes a node and period", unit: "B", theory: nil, samples: bytes),
             SwimRow(
-                "bytes per period, busiest node", unit: "B", theory: nil, measured: bytes.max() ?? 0
-            ),
+                "the same of the busiest node", unit: "B", theory: nil, measured: bytes.max() ?? 0),
         ]
     }
 
@@ -51,7 +50,7 @@ extension SwimStudy {
         func found(within count: Int) -> [Double] { waits.map { $0 <= Double(count) ? 1 : 0 } }
         let shares = (1...3).map { count in
             SwimRow(
-                "fraction probed within \(count)", unit: "",
+                "of those, share within \(count)", unit: "",
                 theory: 1 - theory.unprobedShare(after: count), samples: found(within: count))
         }
         return [

@@ -118,7 +118,7 @@ package struct SwimStudy: Sendable {
         }
         return [
             SwimRow(
-                "join seen by all nodes", unit: "s", theory: theory.secondsToAll(), samples: all,
+                "a node joins: all show it", unit: "s", theory: theory.secondsToAll(), samples: all,
                 of: eventCount)
         ]
     }
@@ -134,7 +134,7 @@ package struct SwimStudy: Sendable {
         }
         return [
             SwimRow(
-                "leave seen by all nodes", unit: "s", theory: secondsToLeave, samples: all,
+                "a node leaves: all show it", unit: "s", theory: secondsToLeave, samples: all,
                 of: eventCount)
         ]
     }
@@ -162,10 +162,10 @@ package struct SwimStudy: Sendable {
         }
         return [
             SwimRow(
-                "failure seen by the first node", unit: "s",
+                "a node fails: the first shows it", unit: "s",
                 theory: theory.secondsToFirstDeath, samples: times.map(\.first), of: eventCount),
             SwimRow(
-                "failure seen by all nodes", unit: "s",
+                "a node fails: all show it", unit: "s",
                 theory: theory.secondsToFirstDeath + theory.secondsToAll(),
                 samples: times.map(\.all), of: eventCount),
         ]

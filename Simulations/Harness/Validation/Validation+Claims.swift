@@ -52,7 +52,7 @@ extension Validation {
                     published: 1 + others * (1 - exponential(-race.share))),
                 claims(
                     by: .random(upTo: claimScale), race, scale, mutation,
-                    name: "uniform waits, n = \(race.nodes), L/B = \(race.share)",
+                    name: "even waits, n = \(race.nodes), L/B = \(race.share)",
                     published: 1 + Double(race.nodes) * race.share - late),
             ]
         }

@@ -34,7 +34,7 @@ extension Validation {
                     "residue, k = \(row.patience)", published: row.residue,
                     tolerance: row.digit, ours: ours[0], widthMax: widthMax),
                 ValidationRow(
-                    "messages per site, k = \(row.patience)", published: row.traffic,
+                    "tellings per site, k = \(row.patience)", published: row.traffic,
                     tolerance: 0.005, ours: ours[1]),
             ]
         }
@@ -74,7 +74,7 @@ extension Validation {
                     "residue, nothing lost, \(size) nodes", published: 0, tolerance: 0,
                     ours: whole[0]),
                 ValidationRow(
-                    "messages per node, \(size) nodes, tree and random",
+                    "messages per node, \(size) nodes: those, and one by chance",
                     published: 2 * Double(size - 1) / Double(size), tolerance: 1e-9, ours: whole[1]),
                 ValidationRow(
                     "residue, the first message lost, \(size) nodes",

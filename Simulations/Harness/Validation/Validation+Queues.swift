@@ -46,7 +46,7 @@ extension Validation {
     }
 
     private static let fewServers = [
-        ErlangRow(name: "M/M/2, central queue", workers: 2, load: 0.7, published: 1 / (1 - 0.49)) {
+        ErlangRow(name: "M/M/2, one line", workers: 2, load: 0.7, published: 1 / (1 - 0.49)) {
             setting, effort, _ in meanResponse(setting, by: CentralQueue(), effort)
         },
         // A place in every line: whoever is free first takes the job that came first.
@@ -57,7 +57,7 @@ extension Validation {
                 ? meanResponse(setting, by: SampledPlacement(choices: 1), effort)
                 : meanResponse(setting, by: LateBinding(ratio: 2), effort)
         },
-        ErlangRow(name: "M/M/1, random placement", workers: 40, load: 0.5, published: 2) {
+        ErlangRow(name: "M/M/1, by chance", workers: 40, load: 0.5, published: 2) {
             setting, effort, _ in
             meanResponse(setting, by: SampledPlacement(choices: 1), effort)
         },
@@ -65,11 +65,11 @@ extension Validation {
 
     private static let manyServers = [
         ErlangRow(
-            name: "M/M/10, central queue", workers: 10, load: 0.9, published: 1.66873,
+            name: "M/M/10, one line", workers: 10, load: 0.9, published: 1.66873,
             tolerance: 0.000_005
         ) { setting, effort, _ in meanResponse(setting, by: CentralQueue(), effort) },
         ErlangRow(
-            name: "M/M/100, central queue", workers: 100, load: 0.95, published: 1.10129,
+            name: "M/M/100, one line", workers: 100, load: 0.95, published: 1.10129,
             tolerance: 0.000_005
         ) { setting, effort, _ in meanResponse(setting, by: CentralQueue(), effort) },
     ]
