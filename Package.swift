@@ -18,21 +18,25 @@ let settings: [SwiftSetting] =
         .enableUpcomingFeature("InternalImportsByDefault"),
         .enableUpcomingFeature("MemberImportVisibility"),
         .treatAllWarnings(as: .error),
+        // Tests run against the optimised build that ships. The libraries do not need this.
+        .unsafeFlags(["-enable-testing"]),
     ] + (part == "shipped" ? [] : [.define("MUTATIONS")])
 
 func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(name: name, dependencies: dependencies, swiftSettings: settings)
 }
 
-/// A test target.
+/// The test targets that simulate whole clusters in their own code.
 ///
-/// Test code is never optimised: that would take longer than it saves when the tests run.
+/// Optimising any other would take longer than it saves when its tests run.
+let optimisedTests: Set = ["GossipTests", "RaftTests", "LockTests", "ClusterTests"]
+
 func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [])
     -> Target
 {
     .testTarget(
         name: name, dependencies: dependencies, exclude: exclude,
-        swiftSettings: settings + [.unsafeFlags(["-Onone"])])
+        swiftSettings: settings + (optimisedTests.contains(name) ? [] : [.unsafeFlags(["-Onone"])]))
 }
 
 /// Has each start read kilobytes of relocations instead of megabytes, where the C library's loader can.
