@@ -49,7 +49,7 @@ struct DaemonLifeTests {
             var rows = DaemonLifeTests.rows(folder, node, api)
             rows.append(
                 Row(
-                    words: "another cluster than the token",
+                    words: "belong to different clusters",
                     arguments: ["join", other.address, "--token", token]
                         + DaemonLifeTests.usual(folder, "asker"), hasAsked: true))
             for row in rows {
@@ -63,7 +63,7 @@ struct DaemonLifeTests {
             #expect(code == 0)
             try await expectFailure(
                 Row(
-                    words: "belong to different clusters",
+                    words: "another cluster than the token",
                     arguments: [
                         "join", node.address, "--token", token, "--data-dir",
                         other.dataDirectory.path, "--bind", other.address, "--profile", "local",

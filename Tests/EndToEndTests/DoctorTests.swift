@@ -55,7 +55,9 @@ import Testing
         let here = try unit().replacing("/usr/bin/daemon", with: Program.path("daemon").string)
         let path = folder.appendingPathComponent("magpie.service")
         try Data(here.utf8).write(to: path)
-        let result = try await Program.run(OperatorTests.analyzer, ["verify", path.path])
+        // The man page that the unit names is not installed here; `InstallTests` checks it.
+        let result = try await Program.run(
+            OperatorTests.analyzer, ["verify", "--man=no", path.path])
         #expect(result.code == 0 && result.errors.isEmpty, "\(result.errors)")
     }
 

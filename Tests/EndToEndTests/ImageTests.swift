@@ -54,7 +54,8 @@ struct ImageTests {
             let removed = try await cluster.nodes[1].client("image", "rm", "box")
             #expect(removed.code == 0, "\(removed.errors)")
             let late = try await cluster.nodes[1].client("run", "--image", "box", "sh")
-            #expect(late.code == 125 && late.errors.contains("no image box"), "\(late.errors)")
+            #expect(
+                late.code == 125 && late.errors.contains("could not pull box"), "\(late.errors)")
         }
     }
 
