@@ -28,7 +28,7 @@ release=$root/.build/release
 # The flags of every optimised build, so the programs that are tested are the ones that ship. Installed programs are
 # stripped, so debug information would only slow the build. The last flag shortens a daemon's start by a sixth.
 optimised=(
-    -c release -debug-info-format none --disable-index-store --disable-xctest
+    -c release -debug-info-format none
     -Xswiftc -Xfrontend -Xswiftc -disable-concrete-type-metadata-mangled-name-accessors
 )
 

@@ -35,7 +35,8 @@ struct SourceFile: Sendable, CustomTestStringConvertible {
 
 /// The repository's Swift sources, read once.
 enum SourceTree {
-    static let root = URL(fileURLWithPath: #filePath)
+    /// The checkout; the scripts compile this file through a link.
+    static let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 
     /// The Swift files below a folder, in order of their paths.
