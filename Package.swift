@@ -112,6 +112,7 @@ let package = Package(
     targets: [
         .systemLibrary(name: "Sodium"),
         .systemLibrary(name: "Seccomp"),
+        .systemLibrary(name: "Zstd"),
         .target(name: "CShims"),
         .executableTarget(name: "Launcher", linkerSettings: withoutSwiftRuntime),
         .executableTarget(name: "Guard", linkerSettings: withoutSwiftRuntime),
@@ -126,8 +127,14 @@ let package = Package(
 
         // The surroundings of a real node.
         .target(
+            name: "FileTrees",
+            dependencies: [
+                "Model", "Zstd", "CShims", .product(name: "Crypto", package: "swift-crypto"),
+            ], swiftSettings: settings),
+        .target(
             name: "Runner",
-            dependencies: ["Model", "Seccomp", "Sodium", "CShims"], swiftSettings: settings),
+            dependencies: ["Model", "FileTrees", "Seccomp", "Sodium", "CShims"],
+            swiftSettings: settings),
         .target(
             name: "ControlAPI", dependencies: ["Model"],
             resources: [.embedInCode("openapi.json")], swiftSettings: settings),
@@ -150,7 +157,7 @@ let package = Package(
             name: "Daemon",
             dependencies: [
                 "Model", "Gossip", "Cluster", "NodeIO", "Runner", "ControlAPI", "CShims", "Sodium",
-                "Secrets",
+                "Secrets", "FileTrees",
                 // Not imported, but parts of a `Node`: where one of them changes its layout, a build that
                 // goes on from an earlier one must compile the daemon, too.
                 "CRDT", "Raft", "Lock",
@@ -172,7 +179,7 @@ let package = Package(
         .target(
             name: "Client",
             dependencies: [
-                "Model", "ControlAPI", "Secrets",
+                "Model", "ControlAPI", "Secrets", "FileTrees",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
@@ -232,7 +239,8 @@ let package = Package(
         tests("LockTests", ["Model", "Raft", "Lock"]),
         tests(
             "ClusterTests", ["Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "LatticeLaws"]),
-        tests("RunnerTests", ["CShims", "Model", "Runner"]),
+        tests("FileTreesTests", ["Model", "FileTrees"]),
+        tests("RunnerTests", ["CShims", "Model", "FileTrees", "Runner"]),
         tests("ControlAPITests", ["Model", "ControlAPI"]),
         tests(
             "DaemonTests",

@@ -3,7 +3,7 @@
 # Debian packages; Docs/Dependencies.md says what each is for.
 # What a node needs to pull images and run tasks. These are also the Debian package's dependencies.
 MAGPIE_NODE_PACKAGES=(crun conmon golang-github-containers-common skopeo ca-certificates xz-utils zstd)
-MAGPIE_BUILD_PACKAGES=(libsodium-dev libseccomp-dev libsqlite3-dev binutils jq:jq)
+MAGPIE_BUILD_PACKAGES=(libsodium-dev libseccomp-dev libsqlite3-dev libzstd-dev binutils jq:jq)
 # What the demo and the tests cannot do without.
 MAGPIE_PACKAGES=(
     "${MAGPIE_BUILD_PACKAGES[@]}" "${MAGPIE_NODE_PACKAGES[@]}"

@@ -130,6 +130,7 @@ package struct Node: Sendable {
             serve(request, id, at: now, emit: emit)
         case .image(let event):
             images(.store(event), at: now, emit: emit)
+        case .blobs: break
         case .measured(let id, let sample):
             perform(queries.measured(id, sample), at: now, emit: emit)
         case .called(let id, let answer):

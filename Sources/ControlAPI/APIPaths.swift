@@ -17,6 +17,13 @@ package enum APIPaths {
     package static let images = "/v1/images"
     /// The most bytes that an import may have.
     package static let importSizeBytesMax = 32 << 30
+    /// Blobs: `PUT /DIGEST` stores one, and `GET /DIGEST?tree=DIGEST` reads one of a tree.
+    package static let blobs = "/v1/blobs"
+    /// `POST`: which of these blobs the node lacks.
+    package static let missingBlobs = "/v1/blobs/missing"
+    /// File trees: `POST` stores one whose blobs were uploaded, and `POST /DIGEST/copies` copies it to
+    /// other nodes.
+    package static let trees = "/v1/trees"
     /// `POST`: the node hands back its tasks and leaves the cluster.
     package static let leave = "/v1/leave"
     /// `POST`: the node begins the lock anew, for a majority of its voters is lost for good.

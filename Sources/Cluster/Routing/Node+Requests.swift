@@ -50,6 +50,8 @@ extension Node {
             [.images(.name(id, name, digest, sizeBytes: size, wall: clock.wall.time(at: now)))]
         case .copyImage(let name):
             [.images(.copy(id, name))]
+        case .copyTree, .locateTree, .snapshot:
+            throw Refusal(.unavailable, "this node stores no files")
         case .drain:
             lifecycle.drain(for: id)
         case .leave:

@@ -56,14 +56,6 @@ package enum NodeOrigin: Hashable, Sendable {
     case join
 }
 
-/// Rules of the node that tests break one by one: each must be noticed.
-package enum NodeMutation: String, MutationSwitch {
-    /// Starts what is made without another look at the lease.
-    case startsUnchecked
-    /// Counts tasks at their reservations, whatever they use.
-    case ignoresMeasuredUse
-}
-
 /// What an operator sets for a node.
 package struct NodeConfiguration: Sendable {
     /// The node's name; 1…63 characters.
@@ -88,6 +80,8 @@ package struct NodeConfiguration: Sendable {
     package var logCopies: Int = 2
     /// The version of this software.
     package var version: String = SoftwareVersion.text
+    /// What this node tells its peers that it can do; simulations lower it to play an older version.
+    package var features = FeatureLevel.current
     /// Directories below which tasks may have volumes and root file systems; used for `why`.
     package var volumesAllowed: [String] = []
     /// Capabilities beyond the usual ones that tasks may have, or `ALL`.

@@ -30,6 +30,8 @@ package enum NodeEffect: Sendable {
     case measure(MeasureID, ContainerID)
     /// Do something with this node's image store.
     case image(ImageStoreCommand)
+    /// Do something with this node's blob store.
+    indirect case blobs(BlobCommand)
     /// Carry out a call's command at a container of this node, then answer `called` in any case.
     case call(CallQueryID, ContainerID, ExecSessionKey, ExecSessionCommand)
     /// The node speaks under this key from now on, and its disk says so: keep it in the place of the one

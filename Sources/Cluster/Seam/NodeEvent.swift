@@ -18,6 +18,8 @@ package enum NodeEvent: Sendable {
     case logRead(LogReadID, LogChunk?)
     /// The image store tells something.
     case image(ImageStoreEvent)
+    /// The blob store reports something.
+    indirect case blobs(BlobEvent)
     /// A container of this node was measured, or could not be (`nil`: it does not run).
     case measured(MeasureID, UsageSample?)
     /// A call's command was carried out at this node, or was refused.

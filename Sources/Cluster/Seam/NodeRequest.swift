@@ -47,6 +47,13 @@ package enum NodeRequest: Sendable {
     /// Wait until a second node has this name and its image on disk; answered by `imageCopies`, also
     /// when no node in reach makes progress with it.
     case copyImage(ImageName)
+    /// Have other nodes store a tree that is stored here; answered by `treeCopies`, also when no
+    /// reachable node makes progress with it.
+    case copyTree(BlobDigest, ack: AckLevel)
+    /// Find other nodes that store a tree; answered by `treeHolders`.
+    case locateTree(BlobDigest)
+    /// Store a running task's files as they are now, on its node; answered by `snapshot`.
+    case snapshot(TaskID, path: String?)
     /// Stop taking work; running tasks go on. Answered by `accepted`.
     case drain
 }
@@ -65,6 +72,12 @@ package enum NodeReply: Sendable {
     case submitted(TaskID, copies: Int)
     /// This many disks are known to hold the image and its name.
     case imageCopies(Int)
+    /// This many disks are known to hold the tree.
+    case treeCopies(Int)
+    /// Members that store the tree; empty when no reachable one does.
+    case treeHolders([BlobPeer])
+    /// A running task's files, which its node keeps for a while.
+    case snapshot(FileTree)
     /// Done, or under way.
     case accepted
     /// An excerpt of a log, and the attempt that it belongs to (`nil`: the task has not run yet;

@@ -147,6 +147,8 @@ package struct TaskStatus: Hashable, Sendable {
     /// What a task that has not ended waits for, when it is not just a node's turn: a quorum of the
     /// lock, or a node that holds it and is out of reach.
     package var waitsFor: String?
+    /// What the attempt that ended it has left in the blob store.
+    package var outputs = AttemptOutputs()
 
     /// Makes a status.
     package init(

@@ -49,6 +49,8 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var retainSeconds: Double?
     /// What was asked for, usual values included; only where one task is looked at.
     package var spec: SpecView?
+    /// What it has left in the blob store, once it has ended.
+    package var outputs: OutputsView?
 
     /// Whether it has ended.
     package var isTerminal: Bool {
@@ -57,7 +59,7 @@ package struct TaskView: Codable, Hashable, Sendable {
 
     enum CodingKeys: String, CodingKey {
         case id, state, command, node, attempt, token, submitted, started, ended, reason
-        case unconfirmed, usage, name, labels, spec
+        case unconfirmed, usage, name, labels, spec, outputs
         case exitCode = "exit_code"
         case outOfMemory = "out_of_memory"
         case cancelRequested = "cancel_requested"
@@ -109,6 +111,7 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encode(maxAttempts, forKey: .maxAttempts)
         try fields.encode(retainSeconds, forKey: .retainSeconds)
         try fields.encode(spec, forKey: .spec)
+        try fields.encodeIfPresent(outputs, forKey: .outputs)
     }
 }
 

@@ -261,6 +261,7 @@ final class NodeDriver: @unchecked Sendable {
                 let event = await images.perform(command)
                 loop.execute { [self] in handle(.image(event)) }
             }
+        case .blobs: break
         case .call(let id, let container, let key, let command):
             call(id, container, key, command)
         case .keepKey(let key):

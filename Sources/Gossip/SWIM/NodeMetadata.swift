@@ -15,6 +15,8 @@ package struct NodeMetadata: Hashable, Sendable {
     /// The time-outs that it goes by: those of its cluster, unless somebody has mistaken them; `nil` when
     /// its version does not say, or says one that this version does not know.
     package var profile: TimingProfile?
+    /// What its software can do.
+    package var features = FeatureLevel.initial
 
     /// The largest encoding, in bytes: it must fit a datagram beside signatures.
     package static let sizeBytesMax = 512
@@ -55,6 +57,7 @@ extension NodeMetadata: WireCodable {
         if !labels.isEmpty { fields.field(4) { $0.list(labels) { $0.string($1) } } }
         if isEligible { fields.field(5) { $0.byte(1) } }
         if let profile { fields.field(6) { $0.string(profile.rawValue) } }
+        if features > .initial { fields.field(7) { $0.varint(UInt64(features.value)) } }
         writer.blob(fields.bytes)
     }
 
@@ -80,6 +83,7 @@ extension NodeMetadata: WireCodable {
             case 6:
                 let name = try content.string(max: NodeMetadata.nameSizeBytesMax)
                 profile = TimingProfile(rawValue: name)
+            case 7: features = FeatureLevel(try content.varint32())
             default:
                 return false
             }

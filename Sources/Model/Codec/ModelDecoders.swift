@@ -16,6 +16,7 @@ package enum ModelDecoders {
         ByteDecoder(ContainerID.self),
         ByteDecoder(Eviction.self),
         ByteDecoder(FencingToken.self),
+        ByteDecoder(FileTree.self),
         ByteDecoder(ImageChunk.self),
         ByteDecoder(ImageDigest.self),
         ByteDecoder(ImageName.self),
@@ -29,6 +30,7 @@ package enum ModelDecoders {
         ByteDecoder(RestartPolicy.self),
         ByteDecoder(SessionID.self),
         ByteDecoder(Succession.self),
+        ByteDecoder(TaskFiles.self),
         ByteDecoder(TaskID.self),
         ByteDecoder(TaskOutcome.self),
         // What is not said has its default, which is written.

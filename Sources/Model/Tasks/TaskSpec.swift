@@ -36,6 +36,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var name: String?
     /// `KEY=VALUE` by which people find the task.
     package var labels: [String] = []
+    /// What the task finds in `/work`; `nil` when it has no such folder.
+    package var files: TaskFiles?
     /// How its process is set up and how far it is shut in.
     package var options = ContainerOptions()
     /// Fields written by a newer version, kept as they came so that they are passed on.
@@ -61,6 +63,7 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(55, \.name, text),
         .list(57, \.labels, of: text, max: listCountMax),
         .value(59, \.unnamedLimits, .unnamedLimits, unless: { $0.isEmpty }),
+        .optional(60, \.files, .codable),
     ]
 
     private static let text = FieldFormat.text(max: textSizeBytesMax)

@@ -1,0 +1,109 @@
+package import Model
+
+/// A manifest in the blob store, which stands for all the blobs that it names.
+package enum BlobRoot: Hashable, Comparable, Sendable {
+    /// An image.
+    case image(ImageDigest)
+    /// A file tree.
+    case tree(BlobDigest)
+}
+
+/// A member from which blobs can be read.
+package struct BlobPeer: Hashable, Sendable {
+    /// The member.
+    package var node: NodeID
+    /// Where it listens.
+    package var address: PeerAddress
+
+    /// Names a member and its address.
+    package init(node: NodeID, address: PeerAddress) {
+        self.node = node
+        self.address = address
+    }
+}
+
+/// A file tree whose blobs are all on this node's disk.
+package struct StoredTree: Hashable, Sendable {
+    /// The tree's root.
+    package var digest: BlobDigest
+    /// The disk space of its blobs, some of which other trees may share.
+    package var diskBytes: UInt64
+    /// Changes each time the tree is stored again; see `BlobCommand.drop`.
+    package var serial: UInt64
+
+    /// Describes a stored tree.
+    package init(digest: BlobDigest, diskBytes: UInt64, serial: UInt64) {
+        self.digest = digest
+        self.diskBytes = diskBytes
+        self.serial = serial
+    }
+}
+
+/// Names one snapshot of a running task's files; drawn by the core.
+package struct SnapshotID: Hashable, Sendable {
+    /// The number.
+    package var value: UInt64
+
+    /// Makes a snapshot's ID.
+    package init(_ value: UInt64) {
+        self.value = value
+    }
+}
+
+/// What the core asks of the blob store.
+///
+/// The core decides which trees a node keeps and where it gets them. The driver moves the bytes, on
+/// connections and threads of their own, so that a transfer never delays the lock's messages.
+package enum BlobCommand: Hashable, Sendable {
+    /// Get the blobs that are missing here from one peer, verify them and sync them to disk.
+    ///
+    /// Always answered by `fetched`, also when the peer stalls. What has arrived is kept, so the next
+    /// fetch of the same root resumes.
+    case fetch(BlobRoot, from: BlobPeer)
+    /// Remove trees, except those that were stored again since: their serial has changed.
+    ///
+    /// Followed by `usage` once the space is free.
+    case drop([StoredTree])
+    /// Store an ended container's log, and its files if it has any; answered by `outputsStored`.
+    ///
+    /// Must come before the container's `remove` or `removeLayer`. It can be repeated after a restart.
+    case storeOutputs(ContainerID, TaskFiles?)
+    /// Store files of a container as they are now; answered by `snapshotTaken`.
+    ///
+    /// With a path, relative to `/work`: all that is at or below it. Without: the outputs so far.
+    case snapshot(SnapshotID, ContainerID, TaskFiles, path: String?)
+    /// Read a log from a tree that is stored here; answered by `NodeEvent.logRead`.
+    case readLog(LogReadID, ContainerID, tree: BlobDigest, LogStart)
+}
+
+/// What the blob store reports, in the order in which it happened.
+package enum BlobEvent: Hashable, Sendable {
+    /// The trees on disk when the daemon started; sent once, before any other of these events.
+    case inventory([StoredTree])
+    /// A tree is on disk: uploaded, fetched or made here. Precedes the answer that names it.
+    case stored(StoredTree)
+    /// Trees turned out to be damaged, and were removed.
+    case lost([BlobDigest])
+    /// A fetch has received this many bytes; sent a few times a second while it advances.
+    case progress(BlobRoot, receivedBytes: UInt64)
+    /// A fetch has ended.
+    case fetched(BlobRoot, FetchResult)
+    /// How much space file trees take, and may take; sent when that has changed.
+    case usage(usedBytes: UInt64, budgetBytes: UInt64)
+    /// An attempt's outputs are on disk, as far as they could be stored.
+    case outputsStored(ContainerID, AttemptOutputs)
+    /// A snapshot is on disk, or was not taken.
+    case snapshotTaken(SnapshotID, Result<FileTree, Refusal>)
+}
+
+/// How a fetch from one peer ended.
+package enum FetchResult: Hashable, Sendable {
+    /// All blobs are on this node's disk.
+    case complete
+    /// The peer does not have all of them.
+    case missing
+    /// The peer could not be reached, stalled, or sent wrong bytes; another one may do better.
+    case peerFailed(String)
+    /// This node cannot store them, whichever peer sends them.
+    case storeFailed(String)
+}

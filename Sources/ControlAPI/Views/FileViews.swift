@@ -1,0 +1,98 @@
+/// A tree of files in the blob store, as the API takes and shows it.
+package struct TreeView: Codable, Hashable, Sendable {
+    /// `sha256:` and the hash of its manifest; absent from the inputs of a task that is shown.
+    ///
+    /// The digest gives access to the files, and inputs may hold secrets, as the environment does.
+    package var digest: String?
+    /// The total size of its files.
+    package var sizeBytes: UInt64
+    /// How many files, folders and links it has.
+    package var entries: UInt64
+
+    enum CodingKeys: String, CodingKey {
+        case digest, entries
+        case sizeBytes = "size_bytes"
+    }
+
+    /// Makes a view.
+    package init(digest: String?, sizeBytes: UInt64, entries: UInt64) {
+        self.digest = digest
+        self.sizeBytes = sizeBytes
+        self.entries = entries
+    }
+}
+
+/// What a task's final attempt has left in the blob store.
+package struct OutputsView: Codable, Hashable, Sendable {
+    /// The files that were kept of `/work`; absent when there were none.
+    package var files: TreeView?
+    /// The whole log; absent when it is empty or was not stored.
+    package var log: TreeView?
+    /// Why the files could not be stored.
+    package var error: String?
+    /// Whether no reachable node has the files; only where one task is looked at.
+    package var lost: Bool?
+
+    /// Makes a view.
+    package init(
+        files: TreeView? = nil, log: TreeView? = nil, error: String? = nil, lost: Bool? = nil
+    ) {
+        self.files = files
+        self.log = log
+        self.error = error
+        self.lost = lost
+    }
+}
+
+/// The body of `POST /v1/blobs/missing`, and its reply: those of the blobs that the node lacks.
+package struct BlobList: Codable, Hashable, Sendable {
+    /// Each is `sha256:` and 64 hexadecimal digits.
+    package var digests: [String]
+
+    /// The most digests in one request.
+    package static let countMax = 4_096
+
+    /// Makes a list.
+    package init(digests: [String]) {
+        self.digests = digests
+    }
+}
+
+/// The body of `POST /v1/trees/{id}/copies`.
+package struct TreeCopyRequest: Codable, Hashable, Sendable {
+    /// How many nodes must store the tree, as in a submission.
+    package var ack: String?
+
+    /// Makes a request.
+    package init(ack: String?) {
+        self.ack = ack
+    }
+}
+
+/// One line of the reply to `POST /v1/trees/{id}/copies`; the last one has `copies` or `error`.
+package struct TreeCopyProgress: Codable, Hashable, Sendable {
+    /// How much other nodes have received so far, in bytes.
+    package var bytes: UInt64
+    /// How many nodes have the tree on disk.
+    package var copies: Int?
+    /// Why the tree was not copied.
+    package var error: String?
+
+    /// Makes a line.
+    package init(bytes: UInt64, copies: Int? = nil, error: String? = nil) {
+        self.bytes = bytes
+        self.copies = copies
+        self.error = error
+    }
+}
+
+/// The body of `POST /v1/tasks/{id}/snapshot`, whose reply is a `TreeView`.
+package struct SnapshotRequest: Codable, Hashable, Sendable {
+    /// A file or folder, relative to `/work`; absent for the task's outputs so far.
+    package var path: String?
+
+    /// Makes a request.
+    package init(path: String?) {
+        self.path = path
+    }
+}

@@ -1,0 +1,35 @@
+/// The SHA-256 of a blob's stored bytes; images and file trees name their blobs in the same way.
+package typealias BlobDigest = ImageDigest
+
+/// A tree of files in the blob store: a task's inputs, its outputs, or its log.
+package struct FileTree: Hashable, Sendable {
+    /// The blob at the root of the tree's manifest.
+    package var digest: BlobDigest
+    /// The total size of its files, uncompressed.
+    package var sizeBytes: UInt64
+    /// How many files, folders and links it has.
+    package var entryCount: UInt64
+
+    /// Makes a reference to a tree.
+    package init(digest: BlobDigest, sizeBytes: UInt64, entryCount: UInt64) {
+        self.digest = digest
+        self.sizeBytes = sizeBytes
+        self.entryCount = entryCount
+    }
+}
+
+extension FileTree: WireCodable {
+    /// Writes digest, size and count.
+    package func encode(into writer: inout ByteWriter) {
+        digest.encode(into: &writer)
+        writer.varint(sizeBytes)
+        writer.varint(entryCount)
+    }
+
+    /// Reads digest, size and count.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        digest = try BlobDigest(from: &reader)
+        sizeBytes = try reader.varint()
+        entryCount = try reader.varint()
+    }
+}

@@ -1,0 +1,47 @@
+/// The files of a task: what it finds in `/work`, and what is kept of that folder when it ends.
+package struct TaskFiles: Hashable, Sendable {
+    /// What `/work` holds at the start; `nil` for an empty folder.
+    package var inputs: FileTree?
+    /// Glob patterns, relative to `/work`, of the files to keep; empty for all new and changed ones.
+    package var downloads: [String]
+    /// The name in `/work` of a program that was sent only because the command names it.
+    ///
+    /// If the container has the command without it, the task runs as if it had no files. Otherwise
+    /// this program runs in its place.
+    package var fallbackProgram: String?
+
+    /// Where the files are in the container.
+    package static let directory = "/work"
+    /// The most download patterns of one task.
+    package static let downloadsMax = 1_024
+    /// The longest pattern or program name.
+    package static let pathSizeBytesMax = 4_096
+
+    /// Describes a task's files.
+    package init(inputs: FileTree?, downloads: [String] = [], fallbackProgram: String? = nil) {
+        self.inputs = inputs
+        self.downloads = downloads
+        self.fallbackProgram = fallbackProgram
+    }
+}
+
+extension TaskFiles: WireCodable {
+    /// Writes all properties.
+    package func encode(into writer: inout ByteWriter) {
+        writer.bool(inputs != nil)
+        inputs?.encode(into: &writer)
+        writer.list(downloads) { $0.string($1) }
+        writer.bool(fallbackProgram != nil)
+        if let fallbackProgram { writer.string(fallbackProgram) }
+    }
+
+    /// Reads all properties, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        inputs = try reader.bool() ? try FileTree(from: &reader) : nil
+        downloads = try reader.list(max: TaskFiles.downloadsMax) { (reader) throws(CodecError) in
+            try reader.string(max: TaskFiles.pathSizeBytesMax)
+        }
+        fallbackProgram =
+            try reader.bool() ? try reader.string(max: TaskFiles.pathSizeBytesMax) : nil
+    }
+}

@@ -1,0 +1,25 @@
+/// What a node's software can do, as it tells its peers.
+///
+/// A feature is refused until every member has its level, because an older node would close or
+/// collect records that it does not understand.
+package struct FeatureLevel: Hashable, Comparable, Sendable {
+    /// The number on the wire.
+    package var value: UInt32
+
+    /// A node that announces no level.
+    package static let initial = FeatureLevel(0)
+    /// Task files, stored logs, and blob transfer on connections of its own.
+    package static let files = FeatureLevel(1)
+    /// The level of this software.
+    package static let current = files
+
+    /// Makes a level.
+    package init(_ value: UInt32) {
+        self.value = value
+    }
+
+    /// Orders by number.
+    package static func < (left: FeatureLevel, right: FeatureLevel) -> Bool {
+        left.value < right.value
+    }
+}
