@@ -46,7 +46,9 @@ extension SubmitRequest: KnownFields {
 
 extension SpecView: KnownFields {
     /// Those with fields of their own.
-    package static var parts: [String: any KnownFields.Type] { ["terminal": TerminalView.self] }
+    package static var parts: [String: any KnownFields.Type] {
+        ["terminal": TerminalView.self, "files": FilesView.self]
+    }
 }
 
 extension ExecRequest: KnownFields {

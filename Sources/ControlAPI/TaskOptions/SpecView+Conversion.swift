@@ -4,6 +4,7 @@ extension SpecView {
     /// Shows a spec, including the defaults that apply to it.
     ///
     /// `spec()` restores the same spec, except for the digest that its image name was resolved to.
+    /// It fails for a task with inputs, whose digest is not shown.
     package init(_ spec: TaskSpec) {
         self.init(command: spec.command)
         for option in TaskOption.all { option.show(spec, &self) }

@@ -46,6 +46,8 @@ package struct SpecView: Hashable, Sendable {
     package var graceSeconds: Double?
     /// Labels that a node must have.
     package var constraints: [String]?
+    /// What the task finds in `/work`, and what is kept of that folder.
+    package var files: FilesView?
     /// The container's options; in JSON their keys are beside the others.
     package var container = ContainerView()
 
@@ -109,7 +111,8 @@ package struct SpecView: Hashable, Sendable {
         TaskOption(
             "workdir", .init("workdir", short: "w", value: "path"),
             view: \.workdir, spec: \.workingDirectory, type: .absolutePath,
-            help: "Working directory in the container (default: the image's, or /)."),
+            help: "Working directory in the container (default: /work if the task has files, "
+                + "otherwise the image's, or /)."),
         TaskOption(
             "volumes", .init("volume", short: "v", value: "mount"),
             view: \.volumes, spec: \.volumes, type: .list(of: .volume),
@@ -138,8 +141,8 @@ package struct SpecView: Hashable, Sendable {
             view: \.retainSeconds, spec: \.retention,
             type: .duration(in: 0...Quantities.retainSecondsMax, "0 to 10 years")
                 .documenting("minimum", 0),
-            help: "Keep the task and its result for this long after it finishes (default: 1 hour, "
-                + "or the value of 'daemon start --retain')."),
+            help: "Keep the task, its log and its files for this long after it ends (default: "
+                + "7 days, or the value of 'daemon start --retain')."),
         TaskOption(
             "timeout_seconds", .init("timeout", value: "duration"),
             view: \.timeoutSeconds, spec: \.timeout,
@@ -153,6 +156,13 @@ package struct SpecView: Hashable, Sendable {
             "constraints", .init("constraint", value: "label=value"),
             view: \.constraints, spec: \.constraints, type: .list(of: .assignment(of: "LABEL")),
             help: "Run only on nodes that have this label: LABEL=VALUE."),
+        TaskOption(
+            "files", nil, view: \.files, spec: \.files, type: .files,
+            help: "Give the task a folder /work. 'inputs' is a tree stored with POST /v1/trees; "
+                + "its digest is never shown. 'download' has glob patterns of the files to keep "
+                + "(default: all new and changed files). 'program' names an input that runs only "
+                + "if the container lacks the command; if it has the command, the task has no "
+                + "files."),
     ]
 }
 

@@ -1,0 +1,100 @@
+package import Model
+
+/// A task's files as the API takes and shows them; with no field set, `/work` starts empty.
+package struct FilesView: Codable, Hashable, Sendable {
+    /// What `/work` holds at the start. A request needs the digest; a shown task never has it.
+    package var inputs: TreeView?
+    /// Glob patterns, relative to `/work`, of the files to keep; absent for all new and changed ones.
+    package var download: [String]?
+    /// A file among the inputs that runs if the container does not have the task's command.
+    package var program: String?
+
+    /// Makes a view.
+    package init(inputs: TreeView? = nil, download: [String]? = nil, program: String? = nil) {
+        self.inputs = inputs
+        self.download = download
+        self.program = program
+    }
+
+    /// Shows a task's files without the digest, which would give access to the inputs.
+    init(_ files: TaskFiles) {
+        inputs = files.inputs.map { TreeView($0) }
+        inputs?.digest = nil
+        download = files.downloads.isEmpty ? nil : files.downloads
+        program = files.fallbackProgram
+    }
+
+    /// Validates the view and converts it.
+    package func files() throws(InvalidInput) -> TaskFiles {
+        let patterns = download ?? []
+        guard patterns.count <= TaskFiles.downloadsMax else {
+            throw InvalidInput("too many download patterns; the limit is \(TaskFiles.downloadsMax)")
+        }
+        for pattern in patterns { try FilesView.check(pattern, as: "download pattern") }
+        if let program {
+            try FilesView.check(program, as: "program")
+            guard inputs != nil else { throw InvalidInput("a program needs inputs that hold it") }
+        }
+        return TaskFiles(inputs: try inputs?.tree(), downloads: patterns, fallbackProgram: program)
+    }
+
+    private static func check(_ path: String, as subject: String) throws(InvalidInput) {
+        guard (1...TaskFiles.pathSizeBytesMax).contains(path.utf8.count), !path.utf8.contains(0)
+        else {
+            throw InvalidInput(
+                "a \(subject) must have 1 to \(TaskFiles.pathSizeBytesMax) bytes, and no NUL")
+        }
+        let names = path.utf8.split(separator: UInt8(ascii: "/"))
+        guard !path.isAbsolutePath, !names.contains(where: { $0.elementsEqual("..".utf8) }) else {
+            throw InvalidInput(
+                "the \(subject) \(path) is outside \(TaskFiles.directory); use a relative path "
+                    + "without '..'")
+        }
+    }
+}
+
+extension FilesView: KnownFields {
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { ["inputs", "download", "program"] }
+    /// Those with fields of their own.
+    package static var parts: [String: any KnownFields.Type] { ["inputs": TreeView.self] }
+}
+
+extension TreeView: KnownFields {
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { ["digest", "size_bytes", "entries"] }
+
+    /// Shows a tree with its digest.
+    package init(_ tree: FileTree) {
+        self.init(
+            digest: tree.digest.description, sizeBytes: tree.sizeBytes, entries: tree.entryCount)
+    }
+
+    /// The tree that the view names.
+    ///
+    /// - Throws: `InvalidInput` if the digest is absent or malformed.
+    package func tree() throws(InvalidInput) -> FileTree {
+        guard let digest = digest.flatMap({ BlobDigest($0) }) else {
+            throw InvalidInput(
+                "a tree needs its digest: 'sha256:' and 64 lower-case hexadecimal digits")
+        }
+        return FileTree(digest: digest, sizeBytes: sizeBytes, entryCount: entries)
+    }
+}
+
+extension OptionType<FilesView, TaskFiles> {
+    /// An object in JSON. It has no flag: `client run` builds it from several, after the upload.
+    static let files = Self(
+        schema: [
+            #""type": "object""#,
+            #"""
+            "properties": {"inputs": {"type": "object", "required": ["size_bytes", "entries"], \#
+            "properties": {"digest": {"type": "string"}, "size_bytes": {"type": "integer"}, \#
+            "entries": {"type": "integer"}}}, "download": {"type": "array", \#
+            "maxItems": \#(TaskFiles.downloadsMax), "items": {"type": "string"}}, \#
+            "program": {"type": "string"}}
+            """#,
+        ],
+        parse: { _ in FilesView() }, format: { _ in [] },
+        read: { (view) throws(InvalidInput) in try view.files() }, show: { FilesView($0) })
+}
