@@ -4,11 +4,11 @@
 /// field whose content changes its meaning gets a new one. From 20 on, use an even tag if a node that
 /// does not know the field must not run the task, and an odd tag if it may ignore the field.
 struct SpecField: Sendable {
-    typealias Property<Value> = any WritableKeyPath<TaskSpec, Value> & Sendable
+    typealias Property<Value> = WritableKeyPath<TaskSpec, Value>
 
     let tag: UInt64
     /// Writes tag, size and content, or nothing if the field is omitted.
-    let write: @Sendable (TaskSpec, inout ByteWriter) -> Void
+    let write: @Sendable (UnsafePointer<TaskSpec>, inout ByteWriter) -> Void
     /// Reads the content.
     let read: @Sendable (inout TaskSpec, inout ByteReader) throws(CodecError) -> Void
 
@@ -17,14 +17,15 @@ struct SpecField: Sendable {
         _ tag: UInt64, _ property: Property<Value>, _ format: FieldFormat<Value>,
         unless isOmitted: @escaping @Sendable (Value) -> Bool = { _ in false }
     ) -> SpecField {
-        SpecField(
+        let slot = Slot(property)
+        return SpecField(
             tag: tag,
             write: { spec, writer in
-                let value = spec[keyPath: property]
+                let value = slot.value(in: spec)
                 if !isOmitted(value) { writer.field(tag) { format.write(value, &$0) } }
             },
             read: { (spec, reader) throws(CodecError) in
-                spec[keyPath: property] = try format.read(&reader)
+                slot.set(try format.read(&reader), in: &spec)
             })
     }
 
@@ -32,14 +33,15 @@ struct SpecField: Sendable {
     static func optional<Value>(
         _ tag: UInt64, _ property: Property<Value?>, _ format: FieldFormat<Value>
     ) -> SpecField {
-        SpecField(
+        let slot = Slot(property)
+        return SpecField(
             tag: tag,
             write: { spec, writer in
-                guard let value = spec[keyPath: property] else { return }
+                guard let value = slot.value(in: spec) else { return }
                 writer.field(tag) { format.write(value, &$0) }
             },
             read: { (spec, reader) throws(CodecError) in
-                spec[keyPath: property] = try format.read(&reader)
+                slot.set(try format.read(&reader), in: &spec)
             })
     }
 
@@ -66,5 +68,31 @@ struct SpecField: Sendable {
                 return set
             })
         return value(tag, property, format, unless: { $0 != set })
+    }
+}
+
+/// Where a stored property lies in a spec.
+///
+/// Following a key path at run time copies the whole spec for each field, which halves the speed of
+/// the task table. So each key path is turned into an offset once.
+private struct Slot<Value>: Sendable {
+    private let offset: Int
+
+    init(_ property: SpecField.Property<Value>) {
+        guard let offset = MemoryLayout<TaskSpec>.offset(of: property) else {
+            preconditionFailure("a spec field must be a stored property without observers")
+        }
+        self.offset = offset
+    }
+
+    func value(in spec: UnsafePointer<TaskSpec>) -> Value {
+        (UnsafeRawPointer(spec) + offset).assumingMemoryBound(to: Value.self).pointee
+    }
+
+    func set(_ value: Value, in spec: inout TaskSpec) {
+        withUnsafeMutablePointer(to: &spec) {
+            (UnsafeMutableRawPointer($0) + offset).assumingMemoryBound(to: Value.self).pointee =
+                value
+        }
     }
 }

@@ -23,7 +23,9 @@ extension TaskSpec: WireCodable {
     private func encodeKnownFields(into content: inout ByteWriter) {
         // Most tasks set no container option, and encoding is on the daemon's hot path.
         let fields = options == ContainerOptions() ? TaskSpec.taskFields : TaskSpec.allFields
-        for field in fields { field.write(self, &content) }
+        withUnsafePointer(to: self) { spec in
+            for field in fields { field.write(spec, &content) }
+        }
     }
 
     /// Reads a spec; unknown fields are kept.
