@@ -208,6 +208,7 @@ import Testing
         Left(state: .queued, mayHold: true),
         Left(state: .running, node: 1, mayHold: true),
         Left(state: .running, node: 2, mayHold: false),
+        Left(state: .running, node: 3, mayHold: true),
         Left(state: .complete, node: 1, mayHold: false),
         Left(state: .complete, isUnconfirmed: true, node: 2, mayHold: true),
     ])
@@ -217,7 +218,7 @@ import Testing
             id: TaskID(Wide128(high: 0, low: 1)), state: row.state, spec: TaskSpec(command: ["x"]),
             node: row.node.map(id), attempt: 1, isCancelRequested: false,
             isUnconfirmed: row.isUnconfirmed, submitted: WallTime(milliseconds: 0), reason: "")
-        #expect(World.mayHold(status, id(1)) == row.mayHold)
+        #expect(World.mayHold(status, id(1), evicted: [id(3)]) == row.mayHold)
     }
 
     @Test func `a connected majority goes on without the rest, which then comes back`() {

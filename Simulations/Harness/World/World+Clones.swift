@@ -130,10 +130,13 @@ extension World {
 
     /// Marks the tasks that may wait for a copy that goes now, until a person forgets its node.
     private func noteWaiting(for copy: Machine) {
+        let members = copy.node?.nodes(at: copy.clock.local(at: now)) ?? []
+        let evicted = Set(members.filter { $0.state == .evicted }.map(\.id))
         for (number, job) in clients.jobs.enumerated() where job.spec.onPartition == .wait {
             let mayHold =
                 if let node = copy.node {
-                    node.task(job.id).map { World.mayHold($0, copy.key.id) } ?? false
+                    node.task(job.id).map { World.mayHold($0, copy.key.id, evicted: evicted) }
+                        ?? false
                 } else {
                     copy.disk[.task, job.id.value.bytes] != nil
                 }
@@ -144,9 +147,10 @@ extension World {
     /// Whether a node may hold a task of which it knows this much.
     ///
     /// The lock may have granted it what it has not heard of: whatever looked free to it, or in need
-    /// of somebody to close it.
-    package static func mayHold(_ status: TaskStatus, _ node: NodeID) -> Bool {
+    /// of somebody to close it. A task that still shows an evicted node is free.
+    package static func mayHold(_ status: TaskStatus, _ node: NodeID, evicted: Set<NodeID>) -> Bool
+    {
         if status.state.isTerminal { return status.isUnconfirmed }
-        return status.node == nil || status.node == node
+        return status.node.map { $0 == node || evicted.contains($0) } ?? true
     }
 }
