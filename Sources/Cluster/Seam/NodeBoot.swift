@@ -72,8 +72,10 @@ package struct NodeConfiguration: Sendable {
     }
     /// When to steal which task.
     package var policy: StealPolicy = .proportional()
-    /// How long an ended task is kept before it may be collected.
-    package var retention: Duration = .seconds(3600)
+    /// How long an ended task is kept before it may be collected, unless it has its own retention.
+    package var retention = HistoryLimits.defaultRetention
+    /// What removes ended tasks before their retention is over.
+    package var history = HistoryLimits()
     /// How long a submission waits for other nodes' disks before it settles for fewer.
     package var ackWait: Duration = .seconds(2)
     /// How many other nodes keep the end of each task's output; 0 for none.

@@ -18,39 +18,31 @@ extension TableReplica {
         }
     }
 
-    /// Waits for the end of a closed task's retention, of which a part may have passed in earlier
-    /// lives.
-    ///
-    /// Tasks that others have collected before stay in the heap until they are due here, which may
-    /// be long after: they are removed before they outnumber those that are there.
-    mutating func waitForRetention(
-        of record: TaskRecord, passed: Duration = .zero, at now: Instant
-    ) {
-        let retention = record.spec.retention ?? configuration.retention
-        closed.insert(record.id, due: now + max(retention - passed, .zero))
-        guard closed.count > 2 * tasks.count + TableReplica.closedSlack else { return }
-        closed.keep { [tasks] in tasks.position(of: $0) != nil }
-    }
-
-    /// So many tasks that are gone are not worth the work.
+    /// So many timers of tasks that are gone are not worth a clean-up.
     static let closedSlack = 4_096
 
     /// Writes down for how long the node has run, now and then while ended tasks wait.
     mutating func keepRunningTime(at now: Instant) {
-        guard runningTime.writeDue <= now, closed.count > 0 else { return }
+        guard runningTime.writeDue <= now, closed.endedCount > 0 else { return }
         writes.next.runningMinutes = runningTime.minutes(at: now)
         runningTime.written(at: now)
     }
 
-    /// Drops closed tasks past their retention that every member in reach is known to have, or takes
+    /// Drops the closed tasks that are due and that every member in reach is known to have, or takes
     /// in nothing.
     mutating func collectDue(at now: Instant, emit: (TableEffect) -> Void) {
+        // History leaves a tenth of the table free, so that submissions find room.
+        let openCount = tasks.count - closed.endedCount
+        closed.enforceLimits(
+            room: configuration.tasksMax - configuration.tasksMax / 10 - openCount,
+            stepsMax: TableReplica.collectedAtOnceMax, at: now)
+        closed.dropStaleTimers(among: tasks)
         let stable = stableRevision
         for _ in 0..<TableReplica.collectedAtOnceMax {
-            guard let id = closed.popDue(at: now) else { return }
-            guard let record = tasks[id], record.close != nil else { continue }
+            guard let id = closed.popTimer(at: now) else { return }
+            guard let record = tasks[id], closed.isDue(record, at: now) else { continue }
             guard record.revision <= stable, hasRoom(forCollected: record.births) else {
-                closed.insert(id, due: now + configuration.repairInterval * 4)
+                closed.postpone(id, until: now + configuration.repairInterval * 4)
                 continue
             }
             drop(record, emit: emit)
@@ -107,7 +99,10 @@ extension TableReplica {
 
     /// Drops a record; all its births are collected with it.
     mutating func drop(_ record: TaskRecord, emit: (TableEffect) -> Void) {
-        uncount(tasks.remove(record.id)?.countedState)
+        if let removed = tasks.remove(record.id) {
+            uncount(removed.countedState)
+            closed.remove(removed)
+        }
         if !configuration.mutation.isOn(.forgetsCollected) { collectedTasks.insert(record.id) }
         for dot in record.dots { forget(dot, of: record.id) }
         for birth in record.births {

@@ -84,7 +84,11 @@ extension TableReplica {
         if taken.isCloseNew, let position = tasks.position(of: id) {
             let minutes = runningTime.minutes(at: now)
             tasks.modify(position) { $0.content.endSeenMinutes = minutes }
-            waitForRetention(of: tasks[position], at: now)
+            closed.add(tasks[position], age: .zero, at: now)
+            closed.dropStaleTimers(among: tasks)
+        }
+        if let time = taken.replacedCloseTime, let record = tasks[id] {
+            closed.rerank(record, from: time)
         }
     }
 
@@ -262,14 +266,13 @@ extension TableReplica {
         }
         for id in tasks.keys { countState(of: id) }
         // Only now it is known how much of their retention has passed.
-        closed = TimerHeap()
+        closed = TaskHistory(retention: configuration.retention, limits: configuration.history)
         for record in tasks.values {
             if record.births.contains(where: { collected.contains($0.dot) }) {
                 collectedAtStart.append(record.id)
             }
             guard record.content.close != nil else { continue }
-            let passed = runningTime.ran(since: record.endSeenMinutes)
-            waitForRetention(of: record, passed: passed, at: now)
+            closed.add(record, age: runningTime.ran(since: record.endSeenMinutes), at: now)
         }
         // All of it is on disk.
         writes = TableWrites()

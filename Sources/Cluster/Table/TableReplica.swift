@@ -66,8 +66,8 @@ package struct TableReplica: Sendable {
     var asked: (peer: NodeID, at: Instant)?
     /// When ranges are compared, whatever the contexts say.
     var rangesDue: Instant
-    /// Closed tasks, until their retention is over.
-    var closed = TimerHeap<TaskID>()
+    /// When each closed task may be collected.
+    var closed: TaskHistory
     /// By what their retention is counted from one life to the next.
     var runningTime: RunningTime
 
@@ -89,6 +89,7 @@ package struct TableReplica: Sendable {
         repairDue = now + configuration.repairInterval
         rangesDue = now + configuration.rangesInterval
         runningTime = RunningTime(startingAt: now)
+        closed = TaskHistory(retention: configuration.retention, limits: configuration.history)
         restore(restored, at: now)
     }
 

@@ -76,6 +76,8 @@ package struct TableTicket: Hashable, Comparable, Sendable {
 package struct TableConfiguration: Hashable, Sendable {
     /// How long an ended task is kept before it may be collected.
     package var retention: Duration
+    /// What removes ended tasks before that.
+    package var history = HistoryLimits()
     /// How often a random peer is asked whether it knows the same, unless probes tell.
     package var repairInterval: Duration = .seconds(1)
     /// How long changes gather after the last push before they are pushed together.

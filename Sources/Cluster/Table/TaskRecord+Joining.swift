@@ -18,6 +18,8 @@ extension TaskRecord {
         var oldBirths: [BirthDot] = []
         /// Whether the task is closed with this.
         var isCloseNew = false
+        /// The close time that the record had before, if it has another one now.
+        var replacedCloseTime: WallTime?
         /// The revision that the record had before.
         var revisionBefore: UInt64 = 0
 
@@ -87,7 +89,7 @@ extension TaskRecord.Content {
         case .open: break
         }
         place(&delta, from: source, &taken)
-        let wasClosed = close != nil
+        let closedBefore = close?.content.time
         join(delta, &taken)
         for index in delta.dots.indices where !dots.contains(delta.dots[index]) {
             dots.append(delta.dots[index])
@@ -98,7 +100,8 @@ extension TaskRecord.Content {
             taken.oldDots = DotList(dots.prefix(excess))
             dots.removeFirst(excess)
         }
-        taken.isCloseNew = !wasClosed && close != nil
+        taken.isCloseNew = closedBefore == nil && close != nil
+        if closedBefore != close?.content.time { taken.replacedCloseTime = closedBefore }
         if taken.isNews { self.revision = revision }
     }
 

@@ -1,0 +1,157 @@
+import CRDT
+import Model
+
+/// Decides when each ended task may be collected: when its retention is over, or earlier to keep
+/// within `HistoryLimits`.
+///
+/// Ages are measured on this node's monotonic clock. The recorded close time only ranks the tasks.
+/// It is the same on all nodes, so all remove the same ones: collection spreads, and with an order
+/// of each node's own the cluster would keep only what every node happens to keep.
+struct TaskHistory: Sendable {
+    /// A task's place in the order from oldest to newest.
+    struct Rank: Comparable, Sendable {
+        var closed: WallTime
+        var id: TaskID
+
+        static let lowest = Rank(
+            closed: WallTime(milliseconds: .min), id: TaskID(Wide128(high: 0, low: 0)))
+
+        static func < (left: Rank, right: Rank) -> Bool {
+            left.closed == right.closed ? left.id < right.id : left.closed < right.closed
+        }
+    }
+
+    private struct Entry: Fingerprinted, Sendable {
+        /// Until when no limit removes the task; not after `expires`.
+        var safeUntil: Instant
+        /// When its retention is over.
+        var expires: Instant
+        var lockSizeBytes: Int
+
+        /// The map is used only for its order.
+        var fingerprint: UInt64 { 0 }
+
+        func nextCheck(after now: Instant) -> Instant { safeUntil > now ? safeUntil : expires }
+    }
+
+    private let retention: Duration
+    private let limits: HistoryLimits
+    /// The tasks within the limits, without and with a retention of their own.
+    ///
+    /// An ended task that is in neither is over a limit, and goes when its timer fires.
+    private var ordinary = RangedMap<Rank, Entry>()
+    private var retained = RangedMap<Rank, Entry>()
+    /// What the tasks of both maps take in the lock's table.
+    private var lockSizeBytes = 0
+    private var timers = TimerHeap<TaskID>()
+    /// How many tasks of the table have ended.
+    private(set) var endedCount = 0
+
+    /// What an ended task takes in the lock's table beside its reason.
+    static let lockEntrySizeBytes = 80
+
+    init(retention: Duration, limits: HistoryLimits) {
+        self.retention = retention
+        self.limits = limits
+    }
+
+    // MARK: Changes of the table
+
+    /// Adds a task that ended `age` ago.
+    mutating func add(_ record: TaskRecord, age: Duration, at now: Instant) {
+        guard let close = record.close else { return }
+        let retention = record.spec.retention ?? retention
+        let entry = Entry(
+            safeUntil: now + max(min(retention, limits.keptAtLeast) - age, .zero),
+            expires: now + max(retention - age, .zero),
+            lockSizeBytes: TaskHistory.lockEntrySizeBytes + close.outcome.reason.utf8.count)
+        endedCount += 1
+        insert(entry, for: record)
+        timers.insert(record.id, due: entry.nextCheck(after: now))
+    }
+
+    /// Ranks a task again after its close time has changed: two leaders may each record one.
+    mutating func rerank(_ record: TaskRecord, from closed: WallTime) {
+        if let entry = take(Rank(closed: closed, id: record.id)) { insert(entry, for: record) }
+    }
+
+    /// Forgets a task that has left the table; its timer stays until it fires or is cleaned up.
+    mutating func remove(_ record: TaskRecord) {
+        guard let closed = record.closed else { return }
+        endedCount -= 1
+        _ = take(Rank(closed: closed, id: record.id))
+    }
+
+    /// Drops the timers of tasks that other nodes have collected, once they outnumber the rest.
+    mutating func dropStaleTimers(among tasks: TableReplica.Tasks) {
+        guard timers.count > 2 * tasks.count + TableReplica.closedSlack else { return }
+        timers.keep { tasks.position(of: $0) != nil }
+    }
+
+    // MARK: Collection
+
+    /// Marks the oldest tasks for collection until the rest is within the limits.
+    ///
+    /// - Parameters:
+    ///   - room: How many ended tasks the table has room for.
+    ///   - stepsMax: How many tasks to mark at most; the next call goes on.
+    ///   - now: The present time.
+    mutating func enforceLimits(room: Int, stepsMax: Int, at now: Instant) {
+        for _ in 0..<stepsMax {
+            guard let rank = nextOverLimit(room: room), let entry = take(rank) else { return }
+            // Otherwise its timer is already set for the time when it stops being safe.
+            if entry.safeUntil <= now { timers.insert(rank.id, due: now) }
+        }
+    }
+
+    /// Takes the next timer that has fired; ask `isDue` what it means.
+    mutating func popTimer(at now: Instant) -> TaskID? { timers.popDue(at: now) }
+
+    /// Whether a task whose timer has fired may be collected; if not, sets its next timer.
+    mutating func isDue(_ record: TaskRecord, at now: Instant) -> Bool {
+        guard let closed = record.closed else { return false }
+        let rank = Rank(closed: closed, id: record.id)
+        guard let entry = ordinary[rank] ?? retained[rank], entry.expires > now else { return true }
+        timers.insert(record.id, due: entry.nextCheck(after: now))
+        return false
+    }
+
+    /// Sets another timer for a task that is due but cannot be collected yet.
+    mutating func postpone(_ id: TaskID, until time: Instant) { timers.insert(id, due: time) }
+
+    /// How many timers are set.
+    var count: Int { timers.count }
+
+    // MARK: Ranking
+
+    private func nextOverLimit(room: Int) -> Rank? {
+        let isLockShort = lockSizeBytes > limits.lockSizeBytesMax
+        let countMax = min(limits.countMax ?? .max, room - retained.count)
+        guard isLockShort || ordinary.count > countMax else { return nil }
+        return oldest(in: ordinary) ?? (isLockShort ? oldest(in: retained) : nil)
+    }
+
+    private func oldest(in map: RangedMap<Rank, Entry>) -> Rank? {
+        var found: Rank?
+        map.forEach(from: .lowest, to: nil) { rank, _ in
+            found = rank
+            return false
+        }
+        return found
+    }
+
+    private mutating func insert(_ entry: Entry, for record: TaskRecord) {
+        guard let closed = record.closed else { return }
+        let rank = Rank(closed: closed, id: record.id)
+        let replaced =
+            record.spec.retention == nil
+            ? ordinary.set(entry, for: rank) : retained.set(entry, for: rank)
+        lockSizeBytes += entry.lockSizeBytes - (replaced?.lockSizeBytes ?? 0)
+    }
+
+    private mutating func take(_ rank: Rank) -> Entry? {
+        guard let entry = ordinary.remove(rank) ?? retained.remove(rank) else { return nil }
+        lockSizeBytes -= entry.lockSizeBytes
+        return entry
+    }
+}

@@ -1,0 +1,34 @@
+package import Model
+
+/// What a list needs to select a task; far cheaper to make than its `TaskStatus`.
+package struct TaskSummary: Sendable {
+    /// The task.
+    package var id: TaskID
+    /// Its visible state.
+    package var state: TaskState
+    /// Its name, if it has one.
+    package var name: String?
+    /// Its labels, each `KEY=VALUE`.
+    package var labels: [String]
+    /// When it ended, as its status shows it; `nil` until its state is terminal.
+    package var ended: WallTime?
+
+    /// How many tasks one page holds; the node does nothing else meanwhile.
+    static let pageCountMax = 1_024
+
+    init(_ record: TaskRecord) {
+        id = record.id
+        state = record.state
+        name = record.spec.name
+        labels = record.spec.labels
+        ended = state.isTerminal ? record.latestAttempt?.ended ?? record.closed : nil
+    }
+}
+
+extension Node {
+    /// One page of all tasks in order of submission, and where the next page begins.
+    package func taskSummaries(from first: TaskID?) -> (found: [TaskSummary], next: TaskID?) {
+        let (records, next) = table.records(from: first, atMost: TaskSummary.pageCountMax)
+        return (records.map(TaskSummary.init), next)
+    }
+}
