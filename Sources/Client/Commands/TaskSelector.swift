@@ -14,7 +14,7 @@ struct TaskSelector: ParsableArguments {
 
     var choice: TaskFilter { TaskFilter(names: name, labels: label) }
 
-    private var isGiven: Bool { !name.isEmpty || !label.isEmpty }
+    var isGiven: Bool { !name.isEmpty || !label.isEmpty }
 
     /// Tasks are named one way: what both together mean, everybody would guess otherwise.
     func check(_ ids: [String]) throws {
@@ -33,7 +33,7 @@ struct TaskSelector: ParsableArguments {
     ) async throws -> [String] {
         guard isGiven else { return ids }
         var found: [String] = []
-        try await reporting {
+        _ = try await reporting {
             try await connection.forEachTask(in: states, choice) { found.append($0.id) }
         }
         guard found.isEmpty else { return found }
@@ -41,5 +41,19 @@ struct TaskSelector: ParsableArguments {
             .joined(separator: " ")
         let states = states.isEmpty ? "" : " is \(states.map(\.rawValue).joined(separator: " or "))"
         throw ClientFailure("no task with \(called)\(states.isEmpty ? " was found" : states)")
+    }
+}
+
+/// The tasks that a command acts on: IDs, or else a selection by name or label.
+struct TaskTargets: ParsableArguments {
+    @OptionGroup var selector: TaskSelector
+    @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
+    var ids: [String] = []
+
+    func validate() throws { try selector.check(ids) }
+
+    /// The IDs as given, or those of the selected tasks in some states.
+    func tasks(in states: [TaskState], _ connection: Connection) async throws -> [String] {
+        try await selector.tasks(or: ids, in: states, connection)
     }
 }

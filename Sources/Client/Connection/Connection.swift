@@ -144,18 +144,20 @@ struct Connection: Sendable {
     /// Hands over the tasks in some states, or in all, that are called so, one after the other in order of
     /// submission.
     ///
+    /// - Returns: How many tasks the node has left out for `window`; an earlier version ignores it.
     /// - Throws: `Unreachable`, also when only a part of them has come.
+    @discardableResult
     func forEachTask(
         in states: [TaskState] = [], _ choice: TaskFilter = TaskFilter(),
-        _ take: (TaskView) throws -> Void
-    ) async throws {
+        window: TaskWindow = TaskWindow(), _ take: (TaskView) throws -> Void
+    ) async throws -> Int {
         // A node of an earlier version knows no names, and sends all tasks.
         func body(_ task: TaskView) throws {
             if choice.contains(name: task.name, labels: task.labels ?? []) { try take(task) }
         }
         let parameters =
             states.map { ("state", $0.rawValue) } + choice.names.map { ("name", $0) }
-            + choice.labels.map { ("label", $0) }
+            + choice.labels.map { ("label", $0) } + window.parameters
         let wanted = parameters.map { name, value in
             let escaped = value.addingPercentEncoding(withAllowedCharacters: .alphanumerics)
             return "\(name)=\(escaped ?? value)"
@@ -170,7 +172,7 @@ struct Connection: Sendable {
                 [TaskView].self, from: Data(bytes.readableBytesView))
             let names = states.map(\.rawValue)
             for task in all where names.isEmpty || names.contains(task.state) { try body(task) }
-            return
+            return 0
         }
         var lines = FrameLines<TaskView>()
         do {
@@ -180,6 +182,7 @@ struct Connection: Sendable {
         } catch let error where Unreachable.isBreak(error) {
             throw Unreachable(node: name, error)
         }
+        return response.headers.first(name: TaskWindow.omittedHeader).flatMap { Int($0) } ?? 0
     }
 
     /// Sends a body of any length, and reads the answer.

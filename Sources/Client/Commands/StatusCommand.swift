@@ -1,0 +1,52 @@
+import ArgumentParser
+import ControlAPI
+import Model
+import NIOCore
+import NIOHTTP1
+
+/// `client status`: one task.
+struct StatusCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "status", abstract: "Show the details of a task.",
+        discussion: """
+            Shows the task's state and times, the resources that it asked for and used, its \
+            files, its attempts, and a 'client run' command line that submits the same task. The \
+            values of environment variables are not shown. A pipe gets a shorter form that begins \
+            with the task's row of 'client list'.
+            """)
+
+    /// How long the page waits for a running task's usage; it is shown without it after that.
+    private static let statsWait: TimeAmount = .seconds(3)
+
+    @OptionGroup var common: CommonOptions
+    @OptionGroup var list: ListOptions
+    @Argument(help: .taskIDOrName) var id: String
+
+    func run() async throws {
+        try await reporting {
+            let connection = try Connection(common.node)
+            let task = try await connection.findTask(id)
+            switch list.output {
+            case .json: Output.line(try json(task))
+            case .name: Output.line(task.id)
+            case .table, .wide:
+                let lines = await lines(of: task, connection, isTerminal: Screen.columns != nil)
+                for line in lines { Output.line(line) }
+            }
+        }
+    }
+
+    private func lines(
+        of task: TaskView, _ connection: Connection, isTerminal: Bool
+    ) async -> [String] {
+        var page = StatusPage(
+            task: task, now: .now, nodeOption: common.node, isWide: list.output == .wide)
+        guard isTerminal else { return page.linesForPipe }
+        if task.state == "running", task.waitsFor == nil {
+            page.stats = try? await connection.ask(
+                .GET, "\(try Connection.task(task.id))/stats", as: StatsView.self,
+                timeout: StatusCommand.statsWait)
+        }
+        return page.lines
+    }
+}

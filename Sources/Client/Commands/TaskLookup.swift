@@ -1,0 +1,55 @@
+import ArgumentParser
+import ControlAPI
+import NIOHTTP1
+
+extension Connection {
+    /// The task that a person means by an ID, a part of one, or a name.
+    ///
+    /// An ID wins over a name. Of several tasks with the name it is the newest, and a note on standard
+    /// error says so.
+    func findTask(_ idOrName: String) async throws -> TaskView {
+        var failure = ServerError(
+            status: 404, code: "not_found",
+            message: "there is no task with the name or ID \(idOrName); see: client list --all")
+        if idOrName.isEmpty || (try? Connection.task(idOrName)) != nil {
+            do {
+                return try await ask(.GET, try Connection.task(idOrName), as: TaskView.self)
+            } catch let error as ServerError where ["not_found", "conflict"].contains(error.code) {
+                // A name such as "cafe" or "42" looks like a part of an ID.
+                failure = error
+            }
+        }
+        let named = try await tasks(TaskFilter(names: [idOrName]), window: TaskWindow(limit: 1)) {
+            $0.id
+        }
+        guard let id = named.items.first else { throw failure }
+        if named.omittedCount > 0 {
+            Output.error(
+                "client: \(named.omittedCount + 1) tasks are named \(idOrName); using the newest, "
+                    + id)
+        }
+        return try await ask(.GET, try Connection.task(id), as: TaskView.self)
+    }
+
+    /// What `keep` makes of each matching task within a window, and how many are outside it.
+    ///
+    /// The window is applied here too, because a node of an earlier version ignores it.
+    func tasks<Item>(
+        in states: [TaskState] = [], _ filter: TaskFilter, window: TaskWindow,
+        keeping keep: (TaskView) -> Item
+    ) async throws -> (items: [Item], omittedCount: Int) {
+        var selection = TaskWindowFilter<Item>(window)
+        let omittedByNode = try await forEachTask(in: states, filter, window: window) { task in
+            selection.add(keep(task), ended: window.isWhole ? nil : task.endTime)
+        }
+        let (items, omittedHere) = selection.finish()
+        return (items, omittedByNode + omittedHere)
+    }
+}
+
+extension ArgumentHelp {
+    /// The help of an argument that `Connection.findTask` resolves.
+    static var taskIDOrName: ArgumentHelp {
+        "Task ID, a unique prefix or suffix, or a name (its newest task)."
+    }
+}

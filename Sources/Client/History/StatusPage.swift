@@ -1,0 +1,190 @@
+import ControlAPI
+import Foundation
+import Model
+
+/// What `client status` prints about a task.
+struct StatusPage {
+    /// A labelled line, which is left out when it has no value.
+    private typealias Field = (label: String, value: String?)
+
+    let task: TaskView
+    let now: WallTime
+    /// The value of `--node`, which a suggested command must repeat.
+    var nodeOption: String?
+    /// Whether attempts are shown with all their times.
+    var isWide = false
+    /// What the task uses at this moment, if it runs.
+    var stats: StatsView?
+
+    private static let labelWidth = 12
+
+    /// The page for a terminal.
+    var lines: [String] {
+        let sections = [
+            StatusPage.lines(of: summary + times), resources, StatusPage.lines(of: files), attempts,
+            StatusPage.lines(of: [("Run again", task.spec.map { RunLine($0).text })]),
+        ]
+        return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
+    }
+
+    /// The form that scripts read; only a task with files has lines about them.
+    var linesForPipe: [String] {
+        var lines = TaskTable.lines(of: [TaskTable.row(of: task, isWide: isWide)], isWide: isWide)
+        if let spec = task.spec { lines.append(RunLine(spec).text) }
+        if !task.reason.isEmpty { lines.append(task.reason) }
+        if let usage = task.usage { lines.append(UsageText.line(usage)) }
+        if let waitsFor = task.waitsFor { lines.append(waitsFor) }
+        lines += StatusPage.lines(of: files)
+        return task.attempts.isEmpty ? lines : lines + [""] + TaskTable.lines(of: task.attempts)
+    }
+
+    private static func lines(of fields: [Field]) -> [String] {
+        fields.compactMap { label, value in
+            guard let value, !value.isEmpty else { return nil }
+            return "\(label):".padding(toLength: labelWidth, withPad: " ", startingAt: 0) + value
+        }
+    }
+
+    // MARK: State and times
+
+    private var summary: [Field] {
+        var state = ListCommand.shownState(of: task)
+        if let code = task.exitCode { state += ", exit code \(code)" }
+        if task.outOfMemory { state += ", out of memory" }
+        let isWaiting = task.state == "queued" && task.waitsFor == nil
+        return [
+            ("Task", task.id), ("Name", task.name),
+            ("Labels", task.labels?.joined(separator: ", ")), ("State", state),
+            ("Reason", task.reason),
+            ("Waiting", isWaiting ? "for a node; see: \(command("why", shortID))" : task.waitsFor),
+            ("Command", task.command.map(RunLine.quoted).joined(separator: " ")),
+            ("Image", task.spec?.image), ("Node", task.node),
+        ]
+    }
+
+    private var times: [Field] {
+        let submitted = WallTime(api: task.submitted)
+        let started = task.state == "queued" ? nil : WallTime(api: task.started)
+        func text(_ time: WallTime, _ remark: String) -> String {
+            "\(ClockZone.local.text(time)) (\(remark))"
+        }
+        func age(_ time: WallTime) -> String { text(time, "\(DurationText.rough(now - time)) ago") }
+        return [
+            ("Submitted", submitted.map(age)),
+            (
+                "Started",
+                started.map {
+                    text($0, "\(DurationText.precise($0 - (submitted ?? $0))) after submission")
+                }
+            ),
+            ("Ended", task.endTime.map(age)),
+        ]
+    }
+
+    private var attempts: [String] {
+        guard !task.attempts.isEmpty else { return [] }
+        if isWide { return TaskTable.lines(of: task.attempts) }
+        var table = Table(header: ["ATTEMPT", "STATE", "EXIT", "NODE", "TOKEN", "TIME", "REASON"])
+        for attempt in task.attempts {
+            let end = attempt.state == "running" ? now : WallTime(api: attempt.ended)
+            let time = WallTime(api: attempt.started).flatMap { start in end.map { $0 - start } }
+            table.rows.append([
+                "\(attempt.attempt)", attempt.state, attempt.exitCode.map { "\($0)" } ?? "-",
+                attempt.node, attempt.token, time.map(DurationText.precise) ?? "-",
+                attempt.reason.isEmpty ? "-" : attempt.reason,
+            ])
+        }
+        return table.lines
+    }
+
+    // MARK: Resources
+
+    private var resources: [String] {
+        let spec = task.spec
+        let usage = stats?.usage ?? task.usage
+        let runTime = task.runTime(at: now)
+        func asked(_ key: String, _ value: String?) -> String? {
+            value.map { spec?.unnamedLimits?.contains(key) == true ? "\($0) (default)" : $0 }
+        }
+        let rows: [(name: String, asked: String?, used: String?)] = [
+            (
+                "Time", spec?.timeoutSeconds.map { DurationText.precise(.seconds($0)) },
+                runTime.map(DurationText.precise)
+            ),
+            (
+                "CPU", asked("cpus", spec?.cpus.map(StatusPage.cores)),
+                usage.map { StatusPage.cpu($0, over: runTime) }
+            ),
+            ("Memory", asked("memory", spec?.memory.map(UsageText.bytes)), memory(usage)),
+            (
+                "Processes", asked("pids", spec?.pids.map { "\($0)" }),
+                stats.map { "\($0.pids) now" }
+            ),
+            (
+                "Disk", spec?.container.disk.map(UsageText.bytes),
+                usage.map {
+                    "read \(UsageText.bytes($0.read)), wrote \(UsageText.bytes($0.written))"
+                }
+            ),
+        ]
+        var table = Table(header: ["RESOURCE", "ASKED", "USED"])
+        for row in rows where row.asked != nil || row.used != nil {
+            table.rows.append([row.name, row.asked ?? "-", row.used ?? "-"])
+        }
+        return table.rows.count > 1 ? table.lines : []
+    }
+
+    private static func cores(_ count: Double) -> String {
+        String(format: "%g", count) + (count == 1 ? " core" : " cores")
+    }
+
+    private static func cpu(_ usage: UsageView, over runTime: Duration?) -> String {
+        let total = "\(UsageText.seconds(usage.cpuSeconds)) of CPU time"
+        // Over a shorter time, the container's start would distort the average.
+        guard let runTime, runTime >= .seconds(1) else { return total }
+        let average = usage.cpuSeconds / (runTime / .seconds(1))
+        return String(format: "%.2f cores on average, ", average) + total
+    }
+
+    private func memory(_ usage: UsageView?) -> String? {
+        var parts: [String] = []
+        if let stats { parts.append("\(UsageText.bytes(stats.memory)) now") }
+        if let peak = usage?.memoryPeak, peak > 0 {
+            parts.append("\(UsageText.bytes(peak)) at peak")
+        }
+        return parts.isEmpty ? nil : parts.joined(separator: ", ")
+    }
+
+    // MARK: Files
+
+    private var files: [Field] {
+        guard let files = task.spec?.files else { return [] }
+        let outputs = task.outputs
+        let canCopy = task.state == "running" || outputs?.files != nil && outputs?.lost != true
+        return [
+            ("Files sent", files.inputs.map(StatusPage.size)),
+            ("Download", files.download?.map(RunLine.quoted).joined(separator: " ")),
+            ("Outputs", outputsText),
+            ("Copy with", canCopy ? command("cp", "\(shortID):", "results/") : nil),
+        ]
+    }
+
+    private var outputsText: String? {
+        if let error = task.outputs?.error { return "could not be stored: \(error)" }
+        guard let tree = task.outputs?.files else { return task.isTerminal ? "none" : nil }
+        let size = StatusPage.size(tree)
+        return task.outputs?.lost == true ? "lost: no reachable node has them (\(size))" : size
+    }
+
+    private static func size(_ tree: TreeView) -> String {
+        let entries = tree.entries == 1 ? "1 entry" : "\(tree.entries) entries"
+        return "\(UsageText.bytes(tree.sizeBytes)) in \(entries)"
+    }
+
+    private var shortID: String { CompactTaskTable.shortID(task.id) }
+
+    private func command(_ name: String, _ arguments: String...) -> String {
+        (["client", name] + (nodeOption.map { ["--node", $0] } ?? []) + arguments)
+            .map(RunLine.quoted).joined(separator: " ")
+    }
+}

@@ -1,0 +1,65 @@
+import ControlAPI
+import Foundation
+import Model
+
+extension WallTime {
+    /// What this machine's clock shows.
+    static var now: WallTime {
+        WallTime(milliseconds: Int64(Date().timeIntervalSince1970 * 1_000))
+    }
+
+    /// Reads the value of an option such as `--since`: a duration before `now`, or a local time.
+    init(option name: String, _ text: String, now: WallTime) throws {
+        do {
+            self = try Quantities.time(text, now: now, zone: .local)
+        } catch {
+            throw ClientFailure("--\(name): \(error.description)")
+        }
+    }
+
+    /// Reads a timestamp of the API.
+    init?(api text: String?) {
+        guard let text, let time = try? Quantities.time(text, now: WallTime(milliseconds: 0))
+        else { return nil }
+        self = time
+    }
+}
+
+extension TaskView {
+    /// When the task finished; `nil` if it has not, or no node knows when.
+    var endTime: WallTime? { isTerminal ? WallTime(api: ended) : nil }
+
+    /// For how long its newest attempt ran, or has run so far.
+    func runTime(at now: WallTime) -> Duration? {
+        guard let start = WallTime(api: started) else { return nil }
+        if state == "running" { return now - start }
+        // A task that was lost or canceled between attempts may have ended long after its program.
+        let end = attempts.isEmpty ? ended : attempts.last?.ended
+        return isTerminal ? WallTime(api: end).map { $0 - start } : nil
+    }
+}
+
+/// Durations for people; a negative one, from clocks that differ, is shown as zero.
+enum DurationText {
+    private static let units: [(symbol: String, seconds: Int64)] = [
+        ("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1),
+    ]
+
+    /// The largest unit alone, such as `3h`.
+    static func rough(_ duration: Duration) -> String {
+        let seconds = duration.components.seconds
+        guard let unit = units.first(where: { seconds >= $0.seconds }) else { return "0s" }
+        return "\(seconds / unit.seconds)\(unit.symbol)"
+    }
+
+    /// Two units, such as `3h05m`, or tenths of a second below ten seconds.
+    static func precise(_ duration: Duration) -> String {
+        let seconds = duration.components.seconds
+        guard seconds >= 10 else { return String(format: "%.1fs", max(duration / .seconds(1), 0)) }
+        for (large, small) in zip(units, units.dropFirst()) where seconds >= large.seconds {
+            let rest = seconds % large.seconds / small.seconds
+            return "\(rough(duration))\(rest < 10 ? "0" : "")\(rest)\(small.symbol)"
+        }
+        return rough(duration)
+    }
+}
