@@ -317,6 +317,38 @@ int64_t magpie_changed(const char *path) {
     return (int64_t)status.st_mtim.tv_sec * 1000000000 + status.st_mtim.tv_nsec;
 }
 
+int magpie_rename_new(int directory, const char *from, const char *to) {
+    if (renameat2(directory, from, directory, to, RENAME_NOREPLACE) == 0) return 0;
+    if (errno != EINVAL && errno != ENOSYS) return -1;
+    // NFS lacks the flag, and some FUSE file systems lack hard links as well.
+    if (linkat(directory, from, directory, to, 0) == 0) return unlinkat(directory, from, 0);
+    struct stat status;
+    if (fstatat(directory, to, &status, AT_SYMLINK_NOFOLLOW) == 0) {
+        errno = EEXIST;
+        return -1;
+    }
+    return renameat(directory, from, directory, to);
+}
+
+// The gear hash of FastCDC (Xia et al. 2016), with a table drawn from SplitMix64.
+size_t magpie_content_boundary(const void *bytes, size_t start, size_t end) {
+    uint64_t gear[256];
+    for (uint64_t index = 0; index < 256; index++) {
+        uint64_t value = (index + 1) * 0x9E3779B97F4A7C15;
+        value = (value ^ (value >> 30)) * 0xBF58476D1CE4E5B9;
+        value = (value ^ (value >> 27)) * 0x94D049BB133111EB;
+        gear[index] = value ^ (value >> 31);
+    }
+    const uint8_t *content = bytes;
+    uint64_t hash = 0;
+    for (size_t at = start - 64; at < start; at++) hash = (hash << 1) + gear[content[at]];
+    for (size_t at = start; at < end; at++) {
+        hash = (hash << 1) + gear[content[at]];
+        if (hash < (uint64_t)1 << 46) return at + 1;
+    }
+    return 0;
+}
+
 uint64_t magpie_memory_available_bytes(void) {
     FILE *file = fopen("/proc/meminfo", "re");
     if (file == NULL) return UINT64_MAX;

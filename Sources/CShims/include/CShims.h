@@ -94,6 +94,13 @@ int magpie_mode(const char *path);
 /// When a file was changed, in nanoseconds since 1970; 0 when it is not there.
 int64_t magpie_changed(const char *path);
 
+/// Renames within a directory unless the new name exists (EEXIST); 0, or -1 and errno.
+int magpie_rename_new(int directory, const char *from, const char *to);
+
+/// The first content-defined boundary in `start + 1 ... end`, or 0 when there is none. A boundary
+/// depends only on the 64 bytes before it, and random data has one in 2^18 bytes. `start` is at least 64.
+size_t magpie_content_boundary(const void *bytes, size_t start, size_t end);
+
 /// How much memory the machine has for new programs; `UINT64_MAX` where the kernel does not say.
 uint64_t magpie_memory_available_bytes(void);
 

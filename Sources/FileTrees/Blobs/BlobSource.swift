@@ -1,0 +1,39 @@
+package import Model
+
+/// Takes the blobs of a tree that is being packed.
+package protocol BlobSink: Sendable {
+    /// Stores a blob, which the sink may already have; the root comes last.
+    ///
+    /// Calls come one at a time, from another thread than the packer's.
+    func put(_ bytes: [UInt8], as digest: BlobDigest) throws
+}
+
+/// Supplies the blobs of a tree that is being read.
+package protocol BlobSource {
+    /// Whether blobs may be used without checking their digests; `false` by default.
+    var isTrusted: Bool { get }
+
+    /// Announces the next calls of `blob`, so that the source can prefetch.
+    ///
+    /// Every call is announced once, in order. The reading may end early.
+    func expect(_ digests: [BlobDigest])
+
+    /// Returns a blob's stored bytes.
+    func blob(_ digest: BlobDigest) throws -> [UInt8]
+}
+
+extension BlobSource {
+    /// Blobs are verified unless a source says otherwise.
+    package var isTrusted: Bool { false }
+
+    /// Prefetches nothing.
+    package func expect(_ digests: [BlobDigest]) {}
+
+    func verifiedBlob(_ digest: BlobDigest) throws -> [UInt8] {
+        let bytes = try blob(digest)
+        guard isTrusted || BlobDigest(hashing: bytes) == digest else {
+            throw FileTreeError.damaged("blob \(digest.short) does not match its digest")
+        }
+        return bytes
+    }
+}

@@ -1,0 +1,42 @@
+package import Model
+
+/// Everything in this target that is made from bytes or text which others wrote.
+package enum FileTreesDecoders {
+    /// One line for each; new ones go here.
+    package static let all: [ByteDecoder] = [
+        ByteDecoder("FileTrees.BlobCodec", .unwritten) { try Array(BlobCodec().decode($0)) },
+        ByteDecoder("FileTrees.TreeManifest", .canonical) { bytes in
+            let manifest = try TreeManifest(content: bytes[...], digest: BlobDigest(hashing: bytes))
+            return TreeManifest.content(
+                pages: manifest.pages, sizeBytes: manifest.tree.sizeBytes,
+                entryCount: manifest.tree.entryCount)
+        },
+        ByteDecoder("FileTrees.ManifestPage", .settled) { bytes in
+            var page = ManifestPage()
+            var validator = ManifestValidator(
+                sizeBytes: TreeLimits.sizeBytesMax, entryCount: TreeLimits.entryCountMax)
+            for record in try ManifestPage.records(in: bytes[...]) {
+                try? validator.check(record)
+                page.append(record)
+            }
+            return page.content
+        },
+        ByteDecoder("FileTrees.StampFrame", .settled) { bytes in
+            var frame = StampFrame()
+            for stamp in try StampFrame.stamps(in: bytes) { frame.append(stamp) }
+            return frame.content
+        },
+        ByteDecoder("FileTrees.IgnoreFile", .unwritten) { bytes in
+            let file = IgnoreFile(bytes, depth: 0, isGit: true)
+            let names = bytes.prefix(256).split { $0 == .slash || $0 == .newline }
+            if !names.isEmpty { _ = file.verdict(on: names, isFolder: true) }
+            return []
+        },
+        ByteDecoder("FileTrees.DownloadGlobs", .unwritten) { bytes in
+            let text = String(decoding: bytes, as: UTF8.self)
+            _ = try DownloadGlobs([text]).decision(on: TreePath(text), isFolder: true)
+            return []
+        },
+        ByteDecoder(text: "FileTrees.TreePath, text") { try TreePath($0).description },
+    ]
+}

@@ -1,0 +1,53 @@
+import Model
+
+/// A piece of a file: a range of one blob's content.
+struct Extent: Hashable, Sendable {
+    var blob: BlobDigest
+    /// The size of the blob's whole content, which tells how much of a pack is still in use.
+    var blobSizeBytes: Int
+    var offset: Int
+    var length: Int
+
+    var isWholeBlob: Bool { length == blobSizeBytes }
+}
+
+/// Writes extents, spelling out each blob once and referring to it by number afterwards.
+struct ExtentEncoder {
+    private var numbers: [BlobDigest: (number: UInt64, sizeBytes: Int)] = [:]
+    private var count: UInt64 = 0
+
+    mutating func write(_ extent: Extent, to writer: inout ByteWriter) {
+        if let known = numbers[extent.blob], known.sizeBytes == extent.blobSizeBytes {
+            writer.varint(known.number)
+        } else {
+            count += 1
+            numbers[extent.blob] = (count, extent.blobSizeBytes)
+            writer.varint(0)
+            extent.blob.encode(into: &writer)
+            writer.varint(UInt64(extent.blobSizeBytes))
+        }
+        writer.varint(UInt64(extent.offset))
+        writer.varint(UInt64(extent.length))
+    }
+}
+
+/// Reads what an `ExtentEncoder` wrote.
+struct ExtentDecoder {
+    private var blobs: [(digest: BlobDigest, sizeBytes: UInt64)] = []
+
+    mutating func read(from reader: inout ByteReader) throws(CodecError) -> Extent {
+        var number = Int(try reader.varint(max: UInt64(blobs.count)))
+        if number == 0 {
+            let digest = try BlobDigest(from: &reader)
+            blobs.append((digest, try reader.varint(max: UInt64(TreeLimits.contentSizeBytesMax))))
+            number = blobs.count
+        }
+        let blob = blobs[number - 1]
+        let offset = try reader.varint(max: blob.sizeBytes)
+        let length = try reader.varint(max: blob.sizeBytes - offset)
+        guard length > 0 else { throw .malformed }
+        return Extent(
+            blob: blob.digest, blobSizeBytes: Int(blob.sizeBytes), offset: Int(offset),
+            length: Int(length))
+    }
+}

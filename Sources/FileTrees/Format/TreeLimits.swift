@@ -1,0 +1,20 @@
+/// The bounds of a file tree.
+package enum TreeLimits {
+    /// The most files, folders and links.
+    package static let entryCountMax: UInt64 = 2_000_000
+    /// The largest total size of the files.
+    package static let sizeBytesMax: UInt64 = 1 << 40
+    /// The largest blob, as stored.
+    package static let blobSizeBytesMax = contentSizeBytesMax + 1
+    /// The longest path or link target, as in Linux.
+    package static let pathSizeBytesMax = 4_095
+    /// The most names in a path; packing and unpacking hold a descriptor for each.
+    package static let depthMax = 256
+
+    static let contentSizeBytesMax = 4 << 20
+    static let nameSizeBytesMax = 255
+    /// As many digests as fit in the root blob.
+    static let pageCountMax = 131_000
+    /// Permissions and the sticky bit; set-ID bits are dropped.
+    static let modeMask: UInt32 = 0o1777
+}

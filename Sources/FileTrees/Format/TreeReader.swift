@@ -1,0 +1,130 @@
+import Model
+
+/// Reads a tree's entries and content in order, with bounded memory.
+///
+/// It works through a few pages at a time. It first runs its cache of blobs without their content, to
+/// tell the source exactly which blobs it will ask for.
+struct TreeReader {
+    /// What a reading yields; a file's content follows its entry.
+    enum Piece {
+        case entry(TreeEntry)
+        case content(ArraySlice<UInt8>, Extent)
+    }
+
+    private let pages: [BlobDigest]
+    private let source: any BlobSource
+    private let codec = BlobCodec()
+    private var validator: ManifestValidator
+    private var planned = RecentBlobs<Void>()
+    private var recent = RecentBlobs<ArraySlice<UInt8>>()
+    private var isSelected = false
+    private var bytesToSkip: UInt64 = 0
+
+    private static let batchPageCount = 16
+
+    init(_ manifest: TreeManifest, source: any BlobSource) {
+        pages = manifest.pages
+        self.source = source
+        validator = ManifestValidator(
+            sizeBytes: manifest.tree.sizeBytes, entryCount: manifest.tree.entryCount)
+    }
+
+    /// Yields the selected entries and their content until `body` returns `false`.
+    mutating func read(
+        skippingBytes offset: UInt64 = 0, selecting select: (TreeEntry) -> Bool,
+        body: (Piece) throws -> Bool
+    ) throws {
+        bytesToSkip = offset
+        var rest = pages[...]
+        source.expect(Array(rest.prefix(Self.batchPageCount)))
+        while !rest.isEmpty {
+            var selected: [ManifestRecord] = []
+            for page in rest.prefix(Self.batchPageCount) {
+                selected += try records(inPage: page).compactMap { kept($0, select) }
+            }
+            rest = rest.dropFirst(Self.batchPageCount)
+            if rest.isEmpty { try finish() }
+            source.expect(blobsToFetch(for: selected) + rest.prefix(Self.batchPageCount))
+            for record in selected {
+                guard try body(piece(for: record)) else { return }
+            }
+        }
+        try finish()
+    }
+
+    /// Fetches and checks the next page, which the caller has announced.
+    mutating func records(inPage page: BlobDigest) throws -> [ManifestRecord] {
+        let records = try ManifestPage.records(inBlob: source.verifiedBlob(page), codec: codec)
+        for record in records { try validator.check(record) }
+        return records
+    }
+
+    /// Checks the totals after the last page.
+    func finish() throws {
+        try validator.finish()
+    }
+
+    private mutating func kept(
+        _ record: ManifestRecord, _ select: (TreeEntry) -> Bool
+    ) -> ManifestRecord? {
+        switch record {
+        case .entry(let entry):
+            isSelected = select(entry)
+            return isSelected ? record : nil
+        case .extent(var extent):
+            guard isSelected else { return nil }
+            let skipped = Int(min(bytesToSkip, UInt64(extent.length)))
+            bytesToSkip -= UInt64(skipped)
+            extent.offset += skipped
+            extent.length -= skipped
+            return extent.length > 0 ? .extent(extent) : nil
+        }
+    }
+
+    private mutating func blobsToFetch(for records: [ManifestRecord]) -> [BlobDigest] {
+        var blobs: [BlobDigest] = []
+        for case .extent(let extent) in records {
+            planned.value(for: extent) { blobs.append(extent.blob) }
+        }
+        return blobs
+    }
+
+    private mutating func piece(for record: ManifestRecord) throws -> Piece {
+        switch record {
+        case .entry(let entry):
+            return .entry(entry)
+        case .extent(let extent):
+            let content = try recent.value(for: extent) { [codec, source] in
+                try codec.decode(source.verifiedBlob(extent.blob))
+            }
+            guard content.count == extent.blobSizeBytes else {
+                throw FileTreeError.damaged("blob \(extent.blob.short) has the wrong size")
+            }
+            return .content(content.dropFirst(extent.offset).prefix(extent.length), extent)
+        }
+    }
+}
+
+/// The blobs used last; what it keeps depends only on the extents, so two of them stay in step.
+private struct RecentBlobs<Value> {
+    private var slots: [(extent: Extent, value: Value)] = []
+
+    private static var sizeBytesMax: Int { 16 << 20 }
+    private static var countMax: Int { 256 }
+
+    mutating func value(for extent: Extent, load: () throws -> Value) rethrows -> Value {
+        if let index = slots.lastIndex(where: { $0.extent.blob == extent.blob }) {
+            if index != slots.count - 1 { slots.append(slots.remove(at: index)) }
+            return slots[slots.count - 1].value
+        }
+        // A piece of a large file recurs only in runs, such as zeros, so it is not worth keeping.
+        if slots.last?.extent.isWholeBlob == true { slots.removeLast() }
+        var sizeBytes = slots.reduce(extent.blobSizeBytes) { $0 + $1.extent.blobSizeBytes }
+        while sizeBytes > Self.sizeBytesMax || slots.count >= Self.countMax {
+            sizeBytes -= slots.removeFirst().extent.blobSizeBytes
+        }
+        let value = try load()
+        slots.append((extent, value))
+        return value
+    }
+}

@@ -1,0 +1,64 @@
+import Model
+
+/// The patterns of `--download`, relative to the top of a tree.
+///
+/// A folder that matches brings everything below it. Wildcards also match a leading dot.
+package struct DownloadGlobs: Sendable {
+    private struct Pattern {
+        let text: String
+        let glob: PathGlob
+        let isForFolders: Bool
+
+        func matches(_ names: [ArraySlice<UInt8>], isFolder: Bool) -> Bool {
+            glob.matches(isForFolders && !isFolder ? names.dropLast() : names[...], orParent: true)
+        }
+    }
+
+    private var patterns: [Pattern] = []
+
+    /// Parses patterns, and refuses those that are malformed or lead out of `/work`.
+    package init(_ texts: [String]) throws(FileTreeError) {
+        guard texts.count <= TaskFiles.downloadsMax else {
+            throw FileTreeError(.limit, "more than \(TaskFiles.downloadsMax) download patterns")
+        }
+        for text in texts {
+            let subject = "the pattern \(FileTreeError.quoted(text))"
+            guard !text.isEmpty, text.utf8.count <= TaskFiles.pathSizeBytesMax else {
+                throw FileTreeError(
+                    .invalidPath, "\(subject) must have 1 to \(TaskFiles.pathSizeBytesMax) bytes")
+            }
+            let path = Array(try TreePath.names(in: text).joined(separator: [.slash]))
+            guard let glob = PathGlob(path[...], isUnicode: true) else {
+                throw FileTreeError(
+                    .invalidPath,
+                    "\(subject) has an invalid '[' class or ends with a backslash; "
+                        + "put a backslash before such a character to match it")
+            }
+            patterns.append(Pattern(text: text, glob: glob, isForFolders: text.utf8.last == .slash))
+        }
+    }
+
+    /// Whether the path or one of its parents matches a pattern.
+    package func matches(_ path: TreePath, isFolder: Bool) -> Bool {
+        decision(on: path, isFolder: isFolder) == .include
+    }
+
+    /// The patterns that match no entry of a tree.
+    package func unmatched(in manifest: TreeManifest, from source: some BlobSource) throws
+        -> [String]
+    {
+        var left = patterns
+        try manifest.forEachEntry(from: source) { entry in
+            guard !left.isEmpty else { return }
+            let names = entry.path.names
+            left.removeAll { $0.matches(names, isFolder: entry.kind == .folder) }
+        }
+        return left.map(\.text)
+    }
+
+    func decision(on path: TreePath, isFolder: Bool) -> PackDecision {
+        let names = path.names
+        if patterns.contains(where: { $0.matches(names, isFolder: isFolder) }) { return .include }
+        return isFolder && patterns.contains { $0.glob.mayMatch(below: names) } ? .descend : .skip
+    }
+}

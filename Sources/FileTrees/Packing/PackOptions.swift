@@ -1,0 +1,80 @@
+package import Model
+
+/// A local file or folder, and its place in a tree.
+package struct PackSource: Hashable, Sendable {
+    /// The local path; followed if it is a link.
+    package var path: String
+    /// Its own path in the tree; the root puts a folder's content at the top.
+    package var destination: TreePath
+    /// Whether `.gitignore` and `.magpieignore` apply below it, and `.git` is left out.
+    package var usesIgnoreRules: Bool
+
+    /// Describes a source.
+    package init(path: String, destination: TreePath = .root, usesIgnoreRules: Bool = false) {
+        self.path = path
+        self.destination = destination
+        self.usesIgnoreRules = usesIgnoreRules
+    }
+}
+
+/// Which entries are packed; the folders above them are always kept.
+package enum PackSelection: Sendable {
+    /// Everything.
+    case all
+    /// What is new or changed since the unpacker wrote this baseline; everything if it is missing.
+    case changed(baseline: String)
+    /// What the patterns match.
+    case matching(DownloadGlobs)
+    /// This path and all below it.
+    case below(TreePath)
+}
+
+/// What a filter says about an entry, from the most to the least permissive.
+package enum PackDecision: Comparable, Sendable {
+    /// Pack it; what is below a folder is decided separately.
+    case include
+    /// Pack this folder only if something below it is packed.
+    case descend
+    /// Leave out it and all below it.
+    case skip
+}
+
+/// How a tree is packed.
+package struct PackOptions {
+    /// Whether a task controls the source, which is then not followed if it is a link.
+    ///
+    /// Files that change while they are read are packed as they were read, and those that vanish are
+    /// left out. Otherwise both are errors.
+    package var isUntrusted = false
+    /// Which entries are packed.
+    package var selection = PackSelection.all
+    /// Narrows the selection.
+    package var filter: ((TreePath, FileStatus) -> PackDecision)?
+    /// The largest total size; at most that of `TreeLimits`.
+    package var sizeBytesMax = TreeLimits.sizeBytesMax
+    /// The most entries; at most that of `TreeLimits`.
+    package var entryCountMax = TreeLimits.entryCountMax
+    /// Read while packing, and replaced when packing succeeds.
+    package var cache: UploadCache?
+    /// Those of the cache's blobs that the receiver has.
+    package var presentBlobs: Set<BlobDigest> = []
+    /// Called for each entry, and about once per MiB.
+    package var progress: (TreeProgress) -> Void = { _ in }
+    /// Asked as often as `progress` is called, and for entries that are left out.
+    package var isCanceled: () -> Bool = { false }
+
+    /// Packs everything, without a cache.
+    package init() {}
+}
+
+/// A packed tree.
+package struct PackResult: Sendable {
+    /// The tree, which has no entries if nothing was selected.
+    package var tree: FileTree
+    /// The first sockets, FIFOs and devices that were left out.
+    package var skipped: [TreePath]
+    /// How many of those there were.
+    package var skippedCount: Int
+    /// The size of the files that the cache supplied.
+    package var reusedSizeBytes: UInt64
+}

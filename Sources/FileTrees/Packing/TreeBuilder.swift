@@ -1,0 +1,101 @@
+import Model
+
+/// Gathers small files into packs, and passes entries and extents on to the manifest and the cache.
+///
+/// An extent names its blob by digest, so records wait here until the open pack is sealed.
+final class TreeBuilder {
+    private enum Waiting {
+        case entry(TreeEntry, stamp: FileStatus?, isReusable: Bool)
+        case extent(Extent)
+        case packed(Range<Int>)
+    }
+
+    private let outlet: BlobOutlet
+    private var manifest: ManifestWriter
+    private let cache: StampWriter?
+    private var stamp: (value: Stamp, isReusable: Bool)?
+    private var pack: [UInt8] = []
+    private var waiting: [Waiting] = []
+
+    /// Larger files get blobs of their own.
+    static let packedSizeBytesMax = 256 << 10
+    /// A pack has at least this size, and on average twice as much.
+    private static let packSizeBytesMin = 512 << 10
+    private static let waitingCountMax = 16_384
+
+    init(outlet: BlobOutlet, cache: UploadCache?) {
+        self.outlet = outlet
+        manifest = ManifestWriter(outlet: outlet)
+        self.cache = cache.map { StampWriter(path: $0.path) }
+    }
+
+    /// Adds an entry; `status` is cached, and its extents too if `isReusable`.
+    func add(_ entry: TreeEntry, status: FileStatus? = nil, isReusable: Bool = false) throws {
+        try enqueue(.entry(entry, stamp: status, isReusable: isReusable))
+    }
+
+    /// Adds content of the latest file that is already stored.
+    func add(_ extent: Extent) throws {
+        try enqueue(.extent(extent))
+    }
+
+    /// Adds a piece of the latest file as a blob of its own.
+    func addBlob(_ content: UnsafeRawBufferPointer) throws {
+        let digest = try outlet.put(content)
+        try add(
+            Extent(blob: digest, blobSizeBytes: content.count, offset: 0, length: content.count))
+    }
+
+    /// Adds the whole content of the latest file to the open pack.
+    func addToPack(_ content: UnsafeRawBufferPointer, path: TreePath) throws {
+        waiting.append(.packed(pack.count..<pack.count + content.count))
+        pack.append(contentsOf: content)
+        // The path's hash decides, weighted by size, so the same files end packs in every upload.
+        let endsPack = Int(path.stableHash >> 8) % Self.packSizeBytesMin < content.count
+        let isFull = pack.count > TreeLimits.contentSizeBytesMax - Self.packedSizeBytesMax
+        if isFull || (endsPack && pack.count >= Self.packSizeBytesMin) { try seal() }
+    }
+
+    /// Stores the rest and the root, waits for the sink, and replaces the cache.
+    func finish() throws -> FileTree {
+        try seal()
+        let tree = try manifest.finish()
+        try outlet.finish()
+        if let stamp { cache?.append(stamp.value) }
+        try? cache?.commit()
+        return tree
+    }
+
+    private func enqueue(_ record: Waiting) throws {
+        waiting.append(record)
+        if pack.isEmpty || waiting.count >= Self.waitingCountMax { try seal() }
+    }
+
+    private func seal() throws {
+        let digest = pack.isEmpty ? nil : try outlet.put(pack)
+        for record in waiting {
+            switch record {
+            case .entry(let entry, let status, let isReusable):
+                try manifest.append(.entry(entry))
+                guard let cache else { continue }
+                if let stamp { cache.append(stamp.value) }
+                stamp = status.map { (Stamp(path: entry.path, status: $0), isReusable) }
+            case .extent(let extent):
+                try emit(extent)
+            case .packed(let range):
+                guard let digest else { preconditionFailure("an empty pack has content") }
+                try emit(
+                    Extent(
+                        blob: digest, blobSizeBytes: pack.count, offset: range.lowerBound,
+                        length: range.count))
+            }
+        }
+        waiting.removeAll(keepingCapacity: true)
+        pack.removeAll(keepingCapacity: true)
+    }
+
+    private func emit(_ extent: Extent) throws {
+        try manifest.append(.extent(extent))
+        if stamp?.isReusable == true { stamp?.value.add(extent) }
+    }
+}

@@ -1,0 +1,62 @@
+import Model
+
+/// What a local entry looked like when it was packed or unpacked, and where its content is stored.
+struct Stamp: Hashable, Sendable {
+    var path: TreePath
+    var status: FileStatus
+    /// Empty in a baseline, and when an edit might have left the status as it is.
+    var extents: [Extent] = []
+
+    /// Files with more extents, which is some 80 GiB, are read again by every upload.
+    static let extentCountMax = 65_536
+
+    /// Adds the next extent of the file; one beyond the bound makes the stamp incomplete.
+    mutating func add(_ extent: Extent) {
+        if extents.count < Self.extentCountMax { extents.append(extent) }
+    }
+
+    /// Whether the extents make up the whole file.
+    var isComplete: Bool { extents.reduce(0) { $0 + UInt64($1.length) } == status.sizeBytes }
+}
+
+/// A run of stamps that is checksummed as one.
+struct StampFrame {
+    private var writer = ByteWriter()
+    private var extents = ExtentEncoder()
+
+    static let sizeBytesMax = 4 << 20
+
+    var content: [UInt8] { writer.bytes }
+    var isFull: Bool { writer.bytes.count >= 64 << 10 }
+
+    mutating func append(_ stamp: Stamp) {
+        writer.blob(stamp.path.bytes)
+        writer.byte(stamp.status.kind?.rawValue ?? .max)
+        writer.varint(UInt64(stamp.status.mode))
+        writer.varint(stamp.status.sizeBytes)
+        writer.signed(stamp.status.modifiedNanoseconds)
+        writer.signed(stamp.status.changedNanoseconds)
+        writer.varint(stamp.status.inode)
+        writer.varint(UInt64(stamp.extents.count))
+        for extent in stamp.extents { extents.write(extent, to: &writer) }
+    }
+
+    static func stamps(in content: [UInt8]) throws(CodecError) -> [Stamp] {
+        var reader = ByteReader(content)
+        var extents = ExtentDecoder()
+        var stamps: [Stamp] = []
+        while reader.remaining > 0 {
+            let path = try TreePath(from: &reader)
+            let status = FileStatus(
+                kind: TreeEntryKind(rawValue: try reader.byte()), mode: try reader.varint32(),
+                sizeBytes: try reader.varint(), modifiedNanoseconds: try reader.signed(),
+                changedNanoseconds: try reader.signed(), inode: try reader.varint())
+            var stamp = Stamp(path: path, status: status)
+            for _ in 0..<(try reader.varint(max: UInt64(Stamp.extentCountMax))) {
+                stamp.extents.append(try extents.read(from: &reader))
+            }
+            stamps.append(stamp)
+        }
+        return stamps
+    }
+}

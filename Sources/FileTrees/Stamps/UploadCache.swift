@@ -1,0 +1,36 @@
+package import Model
+
+/// A file that remembers in which blobs each local file was stored, so that it is not read again.
+///
+/// It is keyed by paths in the tree, so each set of sources needs its own. A cache that is missing,
+/// damaged or cannot be written only costs time.
+package struct UploadCache: Sendable {
+    let path: String
+
+    /// Files in further blobs are read again.
+    private static let blobCountMax = 262_144
+
+    /// Names the file, whose folder must exist.
+    package init(path: String) {
+        self.path = path
+    }
+
+    /// The blobs that are worth reusing.
+    ///
+    /// Packs of which less than a quarter is still in use are left out, so their files are repacked.
+    package func blobs() -> [BlobDigest] {
+        var unusedBytes: [BlobDigest: Int] = [:]
+        var blobs: [BlobDigest] = []
+        let reader = StampReader(path: path)
+        while let stamp = reader.next() {
+            for extent in stamp.extents where unusedBytes.count < Self.blobCountMax {
+                let before = unusedBytes[extent.blob] ?? extent.blobSizeBytes
+                let bound = extent.blobSizeBytes * 3 / 4
+                guard before > bound else { continue }
+                unusedBytes[extent.blob] = before - extent.length
+                if before - extent.length <= bound { blobs.append(extent.blob) }
+            }
+        }
+        return blobs
+    }
+}

@@ -1,0 +1,79 @@
+import Glibc
+
+/// What `stat` says about a local file, folder or link.
+package struct FileStatus: Hashable, Sendable {
+    /// What it is; `nil` for a socket, FIFO or device.
+    package var kind: TreeEntryKind?
+    /// Its permissions and sticky bit.
+    package var mode: UInt32
+    /// Its size.
+    package var sizeBytes: UInt64
+    /// Its mtime, since 1970.
+    package var modifiedNanoseconds: Int64
+    /// Its ctime, since 1970; every change sets it, and no program can set it back.
+    package var changedNanoseconds: Int64
+    /// Its number in its file system.
+    package var inode: UInt64
+}
+
+extension FileStatus {
+    init(_ status: stat) {
+        switch status.st_mode & S_IFMT {
+        case S_IFREG: kind = .file
+        case S_IFDIR: kind = .folder
+        case S_IFLNK: kind = .link
+        default: kind = nil
+        }
+        mode = status.st_mode & TreeLimits.modeMask
+        sizeBytes = UInt64(clamping: status.st_size)
+        modifiedNanoseconds = FileClock.nanoseconds(status.st_mtim)
+        changedNanoseconds = FileClock.nanoseconds(status.st_ctim)
+        inode = UInt64(status.st_ino)
+    }
+}
+
+/// The clock with which the kernel stamps files, which advances in ticks.
+enum FileClock {
+    private static let second: Int64 = 1_000_000_000
+
+    static var now: Int64 {
+        var time = timespec()
+        clock_gettime(CLOCK_REALTIME_COARSE, &time)
+        return nanoseconds(time)
+    }
+
+    /// The coarsest step that the file system which made this timestamp is likely to use.
+    static func resolution(of timestamp: Int64) -> Int64 {
+        if timestamp % second == 0 { return 2 * second }
+        return timestamp % (second / 100) == 0 ? second / 100 : 1
+    }
+
+    /// Whether any change from this moment on gets a later timestamp.
+    static func hasPassed(_ timestamp: Int64) -> Bool {
+        timestamp <= now - resolution(of: timestamp)
+    }
+
+    /// Waits until `hasPassed`, but no longer than a tick can take, in case the clock is set back.
+    static func waitUntilPassed(_ timestamp: Int64) {
+        for _ in 0..<resolution(of: timestamp) / 1_000_000 + 50 {
+            if hasPassed(timestamp) { return }
+            usleep(1_000)
+        }
+    }
+
+    /// Times beyond the years 1678 to 2262 are clamped.
+    static func nanoseconds(_ time: timespec) -> Int64 {
+        let bound = Int64.max / second - 1
+        return min(max(Int64(time.tv_sec), -bound), bound) * second + Int64(time.tv_nsec)
+    }
+
+    /// The argument of `futimens` that sets the mtime and leaves the atime.
+    static func times(modified: Int64) -> [timespec] {
+        let omit = (1 << 30) - 2
+        var (seconds, rest) = modified.quotientAndRemainder(dividingBy: second)
+        if rest < 0 { (seconds, rest) = (seconds - 1, rest + second) }
+        return [
+            timespec(tv_sec: 0, tv_nsec: omit), timespec(tv_sec: Int(seconds), tv_nsec: Int(rest)),
+        ]
+    }
+}

@@ -1,0 +1,59 @@
+import Glibc
+
+/// The names in a folder, sorted by bytes, in one buffer: a million names take some 25 MB.
+struct FolderListing {
+    /// Each name, followed by a NUL byte.
+    private var text: [UInt8] = []
+    private var starts: [UInt32] = []
+    private var position = 0
+
+    /// Reads a folder until it has more than `countMax` names; `nil` with `errno` on failure.
+    init?(_ folder: OpenFile, countMax: Int) {
+        let copy = fcntl(folder.descriptor, F_DUPFD_CLOEXEC, 0)
+        guard copy >= 0 else { return nil }
+        guard let stream = fdopendir(copy) else {
+            close(copy)
+            return nil
+        }
+        defer { closedir(stream) }
+        let nameOffset = MemoryLayout<dirent>.offset(of: \.d_name) ?? 19
+        while starts.count <= countMax {
+            errno = 0
+            guard let entry = readdir(stream) else {
+                guard errno == 0 else { return nil }
+                break
+            }
+            let start = (UnsafeRawPointer(entry) + nameOffset).assumingMemoryBound(to: CChar.self)
+            let name = UnsafeRawBufferPointer(start: start, count: strlen(start) + 1)
+            if name.count <= 3, name[0] == .dot, name[name.count - 2] == .dot { continue }
+            starts.append(UInt32(text.count))
+            text.append(contentsOf: name)
+        }
+        sort()
+    }
+
+    var count: Int { starts.count }
+
+    /// The next name; never the same twice, which a folder that is changing can list.
+    mutating func next() -> ArraySlice<UInt8>? {
+        guard position < starts.count else { return nil }
+        let name = name(at: position)
+        repeat { position += 1 } while position < starts.count && self.name(at: position) == name
+        return name
+    }
+
+    private func name(at index: Int) -> ArraySlice<UInt8> {
+        let start = Int(starts[index])
+        var end = start
+        while text[end] != 0 { end += 1 }
+        return text[start..<end]
+    }
+
+    private mutating func sort() {
+        let text = text
+        text.withUnsafeBytes { bytes in
+            guard let base = bytes.baseAddress?.assumingMemoryBound(to: CChar.self) else { return }
+            starts.sort { strcmp(base + Int($0), base + Int($1)) < 0 }
+        }
+    }
+}

@@ -1,0 +1,29 @@
+/// How much of a tree has been handled.
+package struct TreeProgress: Hashable, Sendable {
+    /// The uncompressed bytes of its files, including those that the upload cache supplied.
+    package var sizeBytes: UInt64 = 0
+    /// Files, folders and links.
+    package var entryCount: UInt64 = 0
+
+    /// Starts at zero.
+    package init() {}
+}
+
+/// Counts entries and bytes, reports them, and stops the work when the caller cancels.
+struct ProgressMeter {
+    private(set) var total = TreeProgress()
+    private let report: (TreeProgress) -> Void
+    private let isCanceled: () -> Bool
+
+    init(report: @escaping (TreeProgress) -> Void, isCanceled: @escaping () -> Bool) {
+        self.report = report
+        self.isCanceled = isCanceled
+    }
+
+    mutating func add(entries: UInt64 = 0, bytes: Int = 0) throws(FileTreeError) {
+        guard !isCanceled() else { throw .canceled }
+        total.entryCount += entries
+        total.sizeBytes += UInt64(bytes)
+        report(total)
+    }
+}

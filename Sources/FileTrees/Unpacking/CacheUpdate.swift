@@ -1,0 +1,47 @@
+/// Copies an upload cache while a merge runs, and replaces the stamps of the files that it writes.
+final class CacheUpdate {
+    /// The stamp that the current entry had.
+    private(set) var recorded: Stamp?
+    private var written: Stamp?
+    private let reader: StampReader
+    private let writer: StampWriter
+
+    init(_ cache: UploadCache) {
+        reader = StampReader(path: cache.path)
+        writer = StampWriter(path: cache.path)
+    }
+
+    func begin(_ entry: TreeEntry) {
+        if let recorded { writer.append(recorded) }
+        recorded = reader.stamp(of: entry.path, passing: writer.append)
+        let status = FileStatus(
+            kind: entry.kind, mode: entry.mode, sizeBytes: 0,
+            modifiedNanoseconds: entry.modifiedNanoseconds, changedNanoseconds: 0, inode: 0)
+        written = Stamp(path: entry.path, status: status)
+    }
+
+    func add(_ extent: Extent) {
+        written?.add(extent)
+    }
+
+    /// Notes that the current entry was written under its own name, where it has this status.
+    func replace(with status: FileStatus) {
+        guard var stamp = written.take() else { return }
+        // An edit within this tick would keep the ctime, but move the mtime to the present.
+        let distance = status.modifiedNanoseconds.subtractingReportingOverflow(
+            status.changedNanoseconds)
+        let isDistinct =
+            distance.partialValue.magnitude >= FileClock.resolution(of: status.changedNanoseconds)
+        if !isDistinct || status.modifiedNanoseconds != stamp.status.modifiedNanoseconds {
+            stamp.extents = []
+        }
+        stamp.status = status
+        recorded = stamp
+    }
+
+    func commit() {
+        if let recorded { writer.append(recorded) }
+        while let stamp = reader.next() { writer.append(stamp) }
+        try? writer.commit()
+    }
+}

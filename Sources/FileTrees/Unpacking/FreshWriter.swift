@@ -1,0 +1,57 @@
+/// Writes a tree into a folder that nobody else uses yet, and records a baseline.
+final class FreshWriter {
+    private let folders: FolderStack
+    private let owner: FileOwner?
+    private let baseline: StampWriter?
+    private var current: NewEntry?
+    private var latestChangeNanoseconds: Int64 = 0
+
+    init(folder: String, options: UnpackOptions) throws(FileTreeError) {
+        folders = FolderStack(try .destination(folder))
+        owner = options.owner
+        baseline = options.baselinePath.map(StampWriter.init)
+    }
+
+    func write(_ piece: TreeReader.Piece) throws(FileTreeError) {
+        switch piece {
+        case .entry(let entry): try begin(entry)
+        case .content(let bytes, _): try current?.write(bytes)
+        }
+    }
+
+    func finish() throws(FileTreeError) {
+        try completeCurrent()
+        try folders.closeAll()
+        guard let baseline else { return }
+        try baseline.commit()
+        // From the next tick on, any edit gives a file another ctime than the baseline has.
+        FileClock.waitUntilPassed(latestChangeNanoseconds)
+    }
+
+    private func begin(_ entry: TreeEntry) throws(FileTreeError) {
+        try completeCurrent()
+        let parent = try folders.parent(of: entry.path)
+        let name = entry.path.name
+        guard entry.kind == .folder else {
+            current = try NewEntry(entry, in: parent, named: FileName(name))
+            return
+        }
+        guard let folder = try parent.create(entry, named: name, owner: owner) else {
+            throw .system("create", parent.localPath(of: name))
+        }
+        folders.push(folder)
+        let status = FileStatus(
+            kind: .folder, mode: entry.mode, sizeBytes: 0, modifiedNanoseconds: 0,
+            changedNanoseconds: 0, inode: 0)
+        baseline?.append(Stamp(path: entry.path, status: status))
+    }
+
+    private func completeCurrent() throws(FileTreeError) {
+        guard let new = current.take() else { return }
+        try new.complete(owner: owner)
+        new.keep()
+        guard let baseline, let status = new.folder.file.status(of: new.name) else { return }
+        baseline.append(Stamp(path: new.entry.path, status: status))
+        latestChangeNanoseconds = max(latestChangeNanoseconds, status.changedNanoseconds)
+    }
+}

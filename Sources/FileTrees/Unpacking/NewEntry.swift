@@ -1,0 +1,74 @@
+import Glibc
+
+/// A file or link that is being written; it is removed again unless it is kept.
+final class NewEntry {
+    let entry: TreeEntry
+    let folder: OutputFolder
+    let name: FileName
+    private(set) var sizeBytes: UInt64 = 0
+    private var file: OpenFile?
+    private var isKept = false
+
+    /// Creates the entry under `name`, which must be free.
+    init(_ entry: TreeEntry, in folder: OutputFolder, named name: FileName) throws(FileTreeError) {
+        let isCreated: Bool
+        var file: OpenFile?
+        if entry.kind == .link {
+            isCreated =
+                symlinkat(FileName(entry.linkTarget).text, folder.descriptor, name.text) == 0
+        } else {
+            file = folder.file.createFile(name)
+            isCreated = file != nil
+        }
+        guard isCreated else { throw .system("create", folder.localPath(of: entry.path.name)) }
+        self.entry = entry
+        self.folder = folder
+        self.name = name
+        self.file = file
+    }
+
+    deinit {
+        if !isKept { folder.file.remove(name) }
+    }
+
+    func write(_ bytes: ArraySlice<UInt8>) throws(FileTreeError) {
+        guard file?.write(bytes) == true else { throw failure }
+        sizeBytes += UInt64(bytes.count)
+    }
+
+    /// Whether another entry of the folder has the same content; must come before `complete`.
+    func isIdentical(to other: FileName, status: FileStatus) -> Bool {
+        guard status.kind == entry.kind else { return false }
+        guard let file else { return folder.file.linkTarget(of: other) == entry.linkTarget }
+        guard status.sizeBytes == sizeBytes, let existing = folder.file.openFile(other),
+            lseek(file.descriptor, 0, SEEK_SET) == 0
+        else { return false }
+        let count = Int(min(sizeBytes + 1, 256 << 10))
+        while let ours = file.read(count: count), let theirs = existing.read(count: count) {
+            guard ours.count == theirs.count, memcmp(ours, theirs, ours.count) == 0 else { break }
+            if ours.count < count { return true }
+        }
+        return false
+    }
+
+    /// Sets owner, mode and time, and closes a file.
+    func complete(owner: FileOwner? = nil) throws(FileTreeError) {
+        if let file {
+            guard file.setAttributes(of: entry, owner: owner), file.close() else { throw failure }
+            return
+        }
+        let (parent, flags) = (folder.descriptor, AT_SYMLINK_NOFOLLOW)
+        if let owner, fchownat(parent, name.text, owner.user, owner.group, flags) != 0 {
+            throw failure
+        }
+        let times = FileClock.times(modified: entry.modifiedNanoseconds)
+        guard utimensat(parent, name.text, times, flags) == 0 else { throw failure }
+    }
+
+    /// Leaves the entry in place, or notes that it was renamed.
+    func keep() {
+        isKept = true
+    }
+
+    private var failure: FileTreeError { .system("write", folder.localPath(of: entry.path.name)) }
+}

@@ -1,0 +1,100 @@
+import Glibc
+
+/// An open folder into which entries are unpacked.
+struct OutputFolder {
+    /// What is left to do once all below it is written.
+    enum Closing {
+        case nothing
+        /// It was created, and stays private and writable until then.
+        case apply(TreeEntry, FileOwner?)
+        /// It existed, and was made writable.
+        case restore(mode: mode_t)
+    }
+
+    let file: OpenFile
+    /// Its path in the tree.
+    let path: TreePath
+    /// Its path for messages.
+    let localPath: String
+    var closing = Closing.nothing
+
+    var descriptor: Int32 { file.descriptor }
+
+    /// Opens the destination, which the user named and which may therefore be a link.
+    static func destination(_ path: String) throws(FileTreeError) -> OutputFolder {
+        guard let file = OpenFile.workingDirectory.openFolder(FileName(path), follows: true) else {
+            throw .system("open the folder", path)
+        }
+        return OutputFolder(file: file, path: .root, localPath: path)
+    }
+
+    func localPath(of name: [UInt8]) -> String {
+        localPath + (localPath.utf8.last == .slash ? "" : "/")
+            + String(decoding: name, as: UTF8.self)
+    }
+
+    /// Creates a subfolder; `nil` if the name is taken.
+    func create(
+        _ entry: TreeEntry, named name: [UInt8], owner: FileOwner? = nil
+    ) throws(FileTreeError) -> OutputFolder? {
+        guard mkdirat(descriptor, FileName(name).text, 0o700) == 0 else {
+            if errno == EEXIST { return nil }
+            throw .system("create", localPath(of: name))
+        }
+        var folder = try open(entry, named: name)
+        folder.closing = .apply(entry, owner)
+        return folder
+    }
+
+    /// Opens a subfolder; one of ours that is read-only becomes writable until it is closed.
+    func open(_ entry: TreeEntry, named name: [UInt8]) throws(FileTreeError) -> OutputFolder {
+        guard let opened = file.openFolder(FileName(name)) else {
+            throw .system("open the folder", localPath(of: name))
+        }
+        var folder = OutputFolder(file: opened, path: entry.path, localPath: localPath(of: name))
+        var status = stat()
+        if fstat(opened.descriptor, &status) == 0, status.st_mode & 0o300 != 0o300,
+            fchmod(opened.descriptor, status.st_mode & 0o7777 | 0o300) == 0
+        {
+            folder.closing = .restore(mode: status.st_mode & 0o7777)
+        }
+        return folder
+    }
+
+    func close() throws(FileTreeError) {
+        let isDone =
+            switch closing {
+            case .nothing: true
+            case .apply(let entry, let owner): file.setAttributes(of: entry, owner: owner)
+            case .restore(let mode): fchmod(descriptor, mode) == 0
+            }
+        guard isDone else { throw .system("set the mode and time of", localPath) }
+    }
+}
+
+/// The folders from the destination down to the current entry; an error closes them too.
+final class FolderStack {
+    private var folders: [OutputFolder]
+
+    init(_ destination: OutputFolder) {
+        folders = [destination]
+    }
+
+    deinit {
+        try? closeAll()
+    }
+
+    /// Closes the folders that `path` is not in, and returns its parent.
+    func parent(of path: TreePath) throws(FileTreeError) -> OutputFolder {
+        while !folders[folders.count - 1].path.contains(path) { try folders.removeLast().close() }
+        return folders[folders.count - 1]
+    }
+
+    func push(_ folder: OutputFolder) {
+        folders.append(folder)
+    }
+
+    func closeAll() throws(FileTreeError) {
+        while let folder = folders.popLast() { try folder.close() }
+    }
+}

@@ -1,0 +1,72 @@
+package import Model
+
+/// Turns a tree into local files.
+///
+/// Every entry is created by one name in an open folder, and no link is followed, so nothing is written
+/// outside the destination.
+package enum TreeUnpacker {
+    /// Unpacks into an existing folder that has none of the tree's names.
+    ///
+    /// After an error the folder holds some of the entries, but no partial file.
+    package static func unpack(
+        _ root: BlobDigest, from source: some BlobSource, into folder: String,
+        options: UnpackOptions = UnpackOptions()
+    ) throws {
+        var reader = TreeReader(try TreeManifest(root: root, from: source), source: source)
+        var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
+        let writer = try FreshWriter(folder: folder, options: options)
+        try reader.read { _ in
+            true
+        } body: { piece in
+            try meter.add(piece)
+            try writer.write(piece)
+            return true
+        }
+        try writer.finish()
+    }
+
+    /// Merges into a user's folder, which is created if it is missing.
+    ///
+    /// Each file appears atomically. Nothing local is deleted, and nothing that changed is replaced.
+    @discardableResult
+    package static func merge(
+        _ root: BlobDigest, from source: some BlobSource, into destination: String,
+        options: MergeOptions = MergeOptions()
+    ) throws -> MergeResult {
+        var reader = TreeReader(try TreeManifest(root: root, from: source), source: source)
+        var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
+        let writer = MergeWriter(destination: destination, options: options)
+        var excluded: TreePath?
+        var excludedCount = 0
+        try reader.read { entry in
+            guard options.subpath.contains(entry.path) else { return false }
+            if excluded?.contains(entry.path) != true {
+                guard options.isExcluded(entry.path) else { return true }
+                excluded = entry.path
+            }
+            excludedCount += 1
+            return false
+        } body: { piece in
+            try meter.add(piece)
+            try writer.write(piece)
+            return true
+        }
+        guard options.subpath.isRoot || meter.total.entryCount > 0 || excludedCount > 0 else {
+            let name = FileTreeError.quoted(options.subpath.description)
+            throw FileTreeError(.notFound, "\(name) is not among the task's files")
+        }
+        var result = try writer.finish()
+        result.excludedCount = excludedCount
+        result.sizeBytes = meter.total.sizeBytes
+        return result
+    }
+}
+
+extension ProgressMeter {
+    fileprivate mutating func add(_ piece: TreeReader.Piece) throws {
+        switch piece {
+        case .entry: try add(entries: 1)
+        case .content(let bytes, _): try add(bytes: bytes.count)
+        }
+    }
+}
