@@ -28,7 +28,8 @@ struct ClientCommand: AsyncParsableCommand {
         version: SoftwareVersion.text,
         subcommands: [
             RunCommand.self, NodesCommand.self, ListCommand.self, StatusCommand.self,
-            LogsCommand.self, EventsCommand.self, CancelCommand.self, WaitCommand.self,
+            LogsCommand.self, CopyCommand.self, EventsCommand.self, CancelCommand.self,
+            WaitCommand.self,
             WhyCommand.self, KillCommand.self, StatsCommand.self, ExecCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,
         ])
@@ -101,8 +102,11 @@ extension ClientCommand {
 struct ClientFailure: Error {
     var code: Int32
     var message: String
+    /// Whether the node has refused the request, so that it certainly had no effect.
+    var isRefusal: Bool
 
-    init(_ message: String, code: Int32 = 1) {
+    init(_ message: String, code: Int32 = 1, isRefusal: Bool = false) {
+        self.isRefusal = isRefusal
         self.message = message
         self.code = code
     }

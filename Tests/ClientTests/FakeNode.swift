@@ -17,6 +17,8 @@ final class FakeNode: Sendable {
     enum Answer: Sendable {
         /// A status, and all of a body.
         case whole(Int, String)
+        /// Status 200, and a binary body.
+        case bytes([UInt8])
         /// The beginning of a body; nothing follows.
         case begun(String)
         /// Nothing; the connection stays.
@@ -99,23 +101,27 @@ final class FakeNode: Sendable {
             switch answer {
             case .silence: break
             case .end: context.close(promise: nil)
-            case .begun(let text): write(200, text, context)
-            case .whole(let status, let text):
-                write(status, text, context)
-                let channel = context.channel
-                context.writeAndFlush(wrapOutboundOut(.end(nil))).whenComplete { _ in
-                    channel.close(promise: nil)
-                }
+            case .begun(let text): write(200, Array(text.utf8), context)
+            case .whole(let status, let text): finish(status, Array(text.utf8), context)
+            case .bytes(let bytes): finish(200, bytes, context)
             }
         }
 
-        private func write(_ status: Int, _ text: String, _ context: ChannelHandlerContext) {
+        private func finish(_ status: Int, _ bytes: [UInt8], _ context: ChannelHandlerContext) {
+            write(status, bytes, context)
+            let channel = context.channel
+            context.writeAndFlush(wrapOutboundOut(.end(nil))).whenComplete { _ in
+                channel.close(promise: nil)
+            }
+        }
+
+        private func write(_ status: Int, _ bytes: [UInt8], _ context: ChannelHandlerContext) {
             let head = HTTPResponseHead(
                 version: .http1_1, status: HTTPResponseStatus(statusCode: status),
                 headers: ["connection": "close"])
             context.write(wrapOutboundOut(.head(head)), promise: nil)
             context.writeAndFlush(
-                wrapOutboundOut(.body(.byteBuffer(ByteBuffer(string: text)))), promise: nil)
+                wrapOutboundOut(.body(.byteBuffer(ByteBuffer(bytes: bytes)))), promise: nil)
         }
     }
 }

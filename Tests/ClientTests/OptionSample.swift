@@ -116,6 +116,22 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
             line: #"""
                 client run --image tools:latest --entrypoint ''
                 """#),
+        OptionSample(
+            testDescription: "download patterns",
+            request: #"""
+                {"command":["true"],"files":{"download":["out/*.csv"]}}
+                """#,
+            wire: #"""
+                LwEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPA0AAQlvdXQvKi5jc3YA
+                """#,
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"files":{"download":["out/*.csv"]},\#
+                "grace_seconds":10,"memory":67108864,"network":"none","on_partition":"rerun",\#
+                "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --download 'out/*.csv' true
+                """#),
     ]
 
     /// The properties of the released OpenAPI schema `Spec`, without their descriptions.

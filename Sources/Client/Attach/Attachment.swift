@@ -44,8 +44,8 @@ struct Attachment {
             let code = Attachment.code(of: task)
             guard hasGap || gap != nil else { return code }
             Output.error(
-                "client: output may be missing; write important output to a volume: client "
-                    + "run -v DIR:DIR")
+                "client: output may be missing; write important output to a file, and get it "
+                    + "with: client run --download FILE")
             return code == 0 ? 125 : code
         }
     }

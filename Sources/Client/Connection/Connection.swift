@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 import ControlAPI
+import FileTrees
 import Foundation
 import Glibc
 import NIOCore
@@ -226,6 +227,14 @@ struct Connection: Sendable {
         }
     }
 
+    /// Stores bytes at a path.
+    func put(_ bytes: ByteBuffer, to path: String, timeout: TimeAmount) async throws {
+        _ = try await collect(
+            try await send(
+                .PUT, path, body: .bytes(bytes), contentType: "application/octet-stream",
+                accept: nil, timeout: timeout))
+    }
+
     /// Whether an error is that of a node that may be back soon, for one that restarts.
     static func isAway(_ error: any Error) -> Bool {
         error is Unreachable || (error as? ServerError)?.code == "unavailable"
@@ -370,7 +379,9 @@ func reporting<Value>(
     } catch let error as Unreachable {
         throw ClientFailure(error.message, code: code)
     } catch let error as ServerError {
-        throw ClientFailure(error.message, code: code)
+        throw ClientFailure(error.message, code: code, isRefusal: true)
+    } catch let error as FileTreeError {
+        throw ClientFailure(error.description, code: code)
     } catch let error as InvalidInput {
         throw ClientFailure(error.description, code: code)
     } catch let error as DecodingError {

@@ -84,7 +84,10 @@ struct ImageImportCommand: AsyncParsableCommand {
     func run() async throws {
         let image = try await reporting {
             let target = try ImageCommand.escaped(name)
-            let source = try ImportSource(path)
+            var source = try ImportSource(path)
+            let bar = ProgressBar("importing", totalBytes: source.sizeBytes)
+            defer { bar.finish() }
+            source.progress = bar
             return try await Connection(common.node).upload(
                 "\(APIPaths.images)?name=\(target)", source, as: ImageView.self)
         }
@@ -209,6 +212,10 @@ struct ImportSource: AsyncSequence, Sendable {
     /// How much is read at a time, in bytes.
     static let chunkSizeBytes = 256 << 10
 
+    /// The size of a regular file; `nil` for a directory or a pipe.
+    let sizeBytes: UInt64?
+    /// Counts the bytes that were read.
+    var progress: ProgressBar?
     private let path: String
     private let isDirectory: Bool
 
@@ -224,19 +231,24 @@ struct ImportSource: AsyncSequence, Sendable {
         }
         self.path = path
         self.isDirectory = isDirectory.boolValue
+        var status = stat()
+        let isFile = stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+        sizeBytes = isFile ? UInt64(status.st_size) : nil
     }
 
-    func makeAsyncIterator() -> Reader { Reader(path, isDirectory: isDirectory) }
+    func makeAsyncIterator() -> Reader { Reader(path, isDirectory: isDirectory, progress) }
 
     /// Reads on a thread that may block; its state belongs to its queue.
     final class Reader: AsyncIteratorProtocol, @unchecked Sendable {
         private let queue = DispatchQueue(label: "import")
         private let path: String
         private let isDirectory: Bool
+        private let progress: ProgressBar?
         private var file: FileHandle?
         private var tar: Process?
 
-        init(_ path: String, isDirectory: Bool) {
+        init(_ path: String, isDirectory: Bool, _ progress: ProgressBar?) {
+            self.progress = progress
             self.path = path
             self.isDirectory = isDirectory
         }
@@ -251,6 +263,7 @@ struct ImportSource: AsyncSequence, Sendable {
             let handle = try file ?? open()
             file = handle
             let data = try handle.read(upToCount: ImportSource.chunkSizeBytes) ?? Data()
+            progress?.advance(by: UInt64(data.count))
             guard data.isEmpty else { return ByteBuffer(bytes: data) }
             if let tar {
                 tar.waitUntilExit()

@@ -77,7 +77,7 @@ struct ImagePull {
             ImagePull.path, method: .POST, request, accept: APIPaths.frames)
         var lines = FrameLines<PullFrame>()
         var progress = PullProgress()
-        defer { progress.endLine() }
+        defer { progress.finish() }
         do {
             for try await chunk in body {
                 for frame in try lines.take(chunk.readableBytesView) {

@@ -89,7 +89,9 @@ enum Output {
     }
 
     /// Writes one line to standard error, with its control characters escaped.
-    static func error(_ text: String) { write((TerminalText.escaped(text) + "\n").utf8, to: 2) }
+    static func error(_ text: String) {
+        ProgressBar.whileHidden { write((TerminalText.escaped(text) + "\n").utf8, to: 2) }
+    }
 }
 
 /// Encoded JSON that is safe to show in a terminal.

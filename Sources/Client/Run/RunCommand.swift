@@ -13,6 +13,12 @@ struct RunCommand: AsyncParsableCommand {
             before the command: 'run ls -l', 'run ls -- -l' and 'run -- ls -l' are the same task. \
             The command runs without a shell.
 
+            With --here, --upload or --download the task starts in /work, which holds the files \
+            that were sent. A local program that is named by a relative path, such as ./job.sh, \
+            is sent along without any option. Files come back when the task ends, also if it \
+            failed; a local file that you changed meanwhile is kept. After --detach, get them \
+            with 'client cp'.
+
             Ctrl-C sends SIGINT to the task. A second Ctrl-C within one second cancels the task, \
             and a third exits the client. SIGTERM and SIGHUP are forwarded too; they cancel a \
             task that has not started yet or that --restart would run again. Losing the \
@@ -20,7 +26,10 @@ struct RunCommand: AsyncParsableCommand {
 
             Examples:
               client run echo hello
-              client run -d --name build --cpus 2 --memory 1G make -j2
+              client run ./job.sh --fast
+              client run --here make test
+              client run --upload data/ --download 'out/*.csv' ./train.py
+              client run -d --name build --here --cpus 2 --memory 1G make -j2
               client run -it --image alpine sh
             """)
 
@@ -36,6 +45,7 @@ struct RunCommand: AsyncParsableCommand {
             "Number of nodes that must store the task on disk before the submission succeeds: "
                 + "1 or more, or majority (default: 2).", valueName: "count"))
     var ack: String?
+    @OptionGroup(title: "File options") var files: FileArguments
     @OptionGroup(title: "Task options") var task: TaskArguments
     @OptionGroup(title: "Container options") var container: ContainerArguments
 
@@ -53,41 +63,29 @@ struct RunCommand: AsyncParsableCommand {
             let connection = try Connection(common.node)
             let spec = try spec()
             let terminal = try terminal()
-            // Before signals are caught: Ctrl-C ends the client, and with it the pull.
+            let plan = try UploadPlan(files, for: spec)
+            // Before signals are caught: Ctrl-C ends the client, and with it the pull or the upload.
             if let image = task.image {
                 try await ImagePull(connection: connection).prepare(image, pull ?? .missing)
             }
+            // Before any file is read: files that change after the ID's time are not overwritten.
             let id = newID()
-            let request = SubmitRequest(id: id, spec: spec, ack: ack)
+            var submission = FileSubmission(
+                SubmitRequest(id: id, spec: spec, ack: ack), plan, files,
+                to: BlobAPI(connection: connection))
+            try await submission.upload(caches: UploadCacheFolder())
             let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
             let interrupts =
                 detach ? nil : SignalForwarder(task: id, runsAgain: runsAgain, terminal: terminal)
-            let reply = try await Submission(connection: connection, request: request).submit()
+            let reply = try await submission.submit()
             if let notice = reply.notice { Output.error("client: \(notice)") }
             guard let interrupts else { return Output.line(reply.task.id) }
             interrupts.attach(to: connection)
-            let typing = try beginTyping(to: id, connection, terminal)
-            defer { terminal?.restore() }
-            let ending: Attachment.Ending
-            do {
-                ending = try await Attachment(connection: connection, task: id).follow()
-            } catch {
-                // Who reads the output may have been ended by the same signal.
-                let isHungUp = interrupts.heedTerminal()
-                await interrupts.settle()
-                guard isHungUp else { throw error }
-                throw ClientFailure(
-                    "the terminal was closed, so the task is being stopped; see: client status "
-                        + "\(id)",
-                    code: 128 + SIGHUP)
-            }
-            terminal?.restore()
-            interrupts.stop()
-            typing?.end()
-            if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }
-            if let gap = ending.gap { Output.error("client: \(gap)") }
-            guard let task = ending.task else { return }
-            throw ExitCode(ending.code(of: task))
+            try await AttachedRun(
+                connection: connection, task: reply.task, submission: submission,
+                interrupts: interrupts, terminal: terminal,
+                typing: try beginTyping(to: id, connection, terminal)
+            ).run()
         }
     }
 
@@ -139,6 +137,7 @@ struct RunCommand: AsyncParsableCommand {
         }
         try task.read(into: &spec)
         try container.read(into: &spec)
+        try files.read(into: &spec)
         // Checked here as well as by the node: the error comes sooner, and without a network.
         _ = try Self.reading("--ack", ack, Quantities.ack)
         do {

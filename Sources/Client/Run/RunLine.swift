@@ -19,12 +19,24 @@ struct RunLine {
             let arguments = option.arguments(shown)
             if arguments != option.arguments(defaults) { words += arguments }
         }
+        if let files = spec.files { words += RunLine.arguments(for: files) }
         if spec.command.first?.hasPrefix("-") == true { words.append("--") }
         words += spec.command
     }
 
     /// The line as a shell takes it.
     var text: String { words.map(RunLine.quoted).joined(separator: " ") }
+
+    /// The local paths of an upload are not recorded, so a placeholder stands for them.
+    private static func arguments(for files: FilesView) -> [String] {
+        // The command itself names a program that was sent along.
+        guard files.program == nil else { return [] }
+        let downloads = (files.download ?? []).flatMap {
+            $0.hasPrefix("-") ? ["--download=\($0)"] : ["--download", $0]
+        }
+        let hasUpload = files.inputs != nil || downloads.isEmpty
+        return (hasUpload ? ["--upload", "<uploaded files>"] : []) + downloads
+    }
 
     /// Removes the values that a node shows although the user did not set them.
     private static func withoutImpliedValues(_ spec: SpecView) -> SpecView {

@@ -2,7 +2,7 @@ package import Model
 
 /// A task's files as the API takes and shows them; with no field set, `/work` starts empty.
 package struct FilesView: Codable, Hashable, Sendable {
-    /// What `/work` holds at the start. A request needs the digest; a shown task never has it.
+    /// What `/work` holds at the start; a request needs the digest, and a shown task never has it.
     package var inputs: TreeView?
     /// Glob patterns, relative to `/work`, of the files to keep; absent for all new and changed ones.
     package var download: [String]?
@@ -83,7 +83,7 @@ extension TreeView: KnownFields {
 }
 
 extension OptionType<FilesView, TaskFiles> {
-    /// An object in JSON. It has no flag: `client run` builds it from several, after the upload.
+    /// An object in JSON, with no flag: `client run` builds it from several, after the upload.
     static let files = Self(
         schema: [
             #""type": "object""#,

@@ -1,0 +1,138 @@
+import AsyncHTTPClient
+import ControlAPI
+import FileTrees
+import Foundation
+import Model
+import NIOCore
+import NIOHTTP1
+
+/// A node's routes for blobs and trees.
+///
+/// Every request can be repeated safely, and is repeated while the daemon restarts or is busy.
+struct BlobAPI: Sendable {
+    let connection: Connection
+    /// How long one request is repeated.
+    var absenceMax = Attachment.absenceMax
+
+    /// How long a node may take to store one blob, on a slow link that others share.
+    private static let blobWait: TimeAmount = .minutes(5)
+    /// How long a node may take to check and sync a whole tree.
+    static let treeWait: TimeAmount = .hours(1)
+
+    /// Checks that the node is there and can store files.
+    func checkSupport() async throws {
+        do {
+            _ = try await askMissing([])
+        } catch let error as ServerError where [404, 405].contains(error.status) {
+            throw InvalidInput(
+                "the node at \(connection.name) runs a version that cannot transfer files; "
+                    + "upgrade the daemon on every node")
+        } catch let error where Self.isPassing(error) && (error as? Unreachable)?.isRefused != true
+        {
+            _ = try await repeating { try await askMissing([]) }
+        }
+    }
+
+    /// Those of the blobs that the node lacks.
+    func missing(of digests: [BlobDigest]) async throws -> Set<BlobDigest> {
+        var missing: Set<BlobDigest> = []
+        for start in stride(from: 0, to: digests.count, by: BlobList.countMax) {
+            let batch = digests[start...].prefix(BlobList.countMax).map(\.description)
+            let reply = try await repeating { try await askMissing(batch) }
+            missing.formUnion(reply.digests.compactMap { BlobDigest($0) })
+        }
+        return missing
+    }
+
+    func put(_ bytes: [UInt8], as digest: BlobDigest) async throws {
+        let body = ByteBuffer(bytes: bytes)
+        try await repeating {
+            try await connection.put(
+                body, to: "\(APIPaths.blobs)/\(digest)", timeout: BlobAPI.blobWait)
+        }
+    }
+
+    /// Reads one blob of a tree; the caller verifies it.
+    func blob(_ digest: BlobDigest, of tree: BlobDigest) async throws -> [UInt8] {
+        try await repeating {
+            let body = try await connection.stream(
+                "\(APIPaths.blobs)/\(digest)?tree=\(tree)", accept: "application/octet-stream")
+            var bytes: [UInt8] = []
+            do {
+                for try await chunk in body {
+                    chunk.withUnsafeReadableBytes { bytes.append(contentsOf: $0) }
+                    guard bytes.count <= TreeLimits.blobSizeBytesMax else {
+                        throw InvalidInput("the node sent more data than a blob can hold")
+                    }
+                }
+            } catch let error where Unreachable.isBreak(error) {
+                throw Unreachable(node: connection.name, error)
+            }
+            return bytes
+        }
+    }
+
+    /// Has the node store a tree whose blobs were sent.
+    ///
+    /// - Throws: `ServerError` with status 409 if the node lacks some of them.
+    func store(_ tree: FileTree) async throws {
+        try await repeating {
+            _ = try await connection.ask(
+                .POST, APIPaths.trees, TreeView(tree), timeout: BlobAPI.treeWait)
+        }
+    }
+
+    /// Waits until other nodes have copied a tree, as far as they can be reached.
+    func copy(_ tree: BlobDigest, ack: String?, progress: (UInt64) -> Void) async throws {
+        try await repeating {
+            let body = try await connection.stream(
+                "\(APIPaths.trees)/\(tree)/copies", method: .POST, TreeCopyRequest(ack: ack),
+                accept: APIPaths.frames)
+            var lines = FrameLines<TreeCopyProgress>()
+            do {
+                for try await chunk in body {
+                    for line in try lines.take(chunk.readableBytesView) {
+                        if let error = line.error { throw InvalidInput(error) }
+                        if line.copies != nil { return }
+                        progress(line.bytes)
+                    }
+                }
+            } catch let error where Unreachable.isBreak(error) {
+                throw Unreachable(node: connection.name, error)
+            }
+            throw Unreachable(node: connection.name, HTTPClientError.remoteConnectionClosed)
+        }
+    }
+
+    private func askMissing(_ digests: [String]) async throws -> BlobList {
+        try await connection.ask(
+            .POST, APIPaths.missingBlobs, BlobList(digests: digests), as: BlobList.self,
+            timeout: digests.isEmpty ? Connection.answerWait : BlobAPI.blobWait)
+    }
+
+    private static func isPassing(_ error: any Error) -> Bool {
+        Connection.isAway(error) || (error as? ServerError)?.code == "overloaded"
+    }
+
+    private func repeating<Value>(_ request: () async throws -> Value) async throws -> Value {
+        var firstFailure: ContinuousClock.Instant?
+        while true {
+            do {
+                return try await request()
+            } catch let error where BlobAPI.isPassing(error) {
+                let first = firstFailure ?? .now
+                firstFailure = first
+                guard ContinuousClock.now - first < absenceMax else { throw error }
+            }
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+}
+
+/// Runs blocking work on a thread of its own, so that the requests it waits for can proceed.
+func onThread<Value: Sendable>(_ work: @escaping @Sendable () throws -> Value) async throws -> Value
+{
+    try await withCheckedThrowingContinuation { continuation in
+        Thread.detachNewThread { continuation.resume(with: Result(catching: work)) }
+    }
+}

@@ -1,0 +1,104 @@
+import ArgumentParser
+import ControlAPI
+import FileTrees
+import Model
+
+/// `client cp`: copies files from a task to this machine.
+struct CopyCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "cp", abstract: "Copy files from a task to this machine.",
+        discussion: """
+            Copies the files that an ended task has kept of /work, or the current files of a \
+            running task. PATH is a file, a folder or a quoted glob, relative to /work. Without \
+            PATH, all of the task's outputs are copied.
+
+            If the destination is a folder or ends with '/', PATH is copied into it; otherwise \
+            the copy gets that name. Missing folders are created. A local file that has changed \
+            since the task was submitted is kept, and the task's version is saved as NAME.task.
+
+            Examples:
+              client cp $id: results/
+              client cp build:out/app .
+              client cp build:'out/*.csv' tables/
+              client cp train:progress.log - | tail
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Flag(name: [.short, .long], help: "Replace local files even if they have changed.")
+    var force = false
+    @Argument(
+        help: ArgumentHelp(
+            "Task name, ID, or a unique prefix or suffix of the ID; then a colon and the path.",
+            valueName: "task:[path]"))
+    var source: String
+    @Argument(help: "Local file or folder, or - to write one file to standard output.")
+    var destination: String
+
+    func validate() throws { _ = try parts() }
+
+    /// The task and the path that `source` names.
+    func parts() throws -> (task: String, path: String) {
+        func split(_ word: String) -> (task: String, path: String)? {
+            let fields = word.fields(separatedBy: ":")
+            guard fields.count > 1, !fields[0].isEmpty, !fields[0].utf8.contains(UInt8(ascii: "/"))
+            else { return nil }
+            return (fields[0], fields.dropFirst().joined(separator: ":"))
+        }
+        guard let (task, path) = split(source) else {
+            throw ValidationError(
+                split(destination) != nil
+                    ? "Files can only be copied from a task: client cp TASK:[PATH] DEST. To send "
+                        + "files, use 'client run --upload'."
+                    : "'\(source)' is not TASK:[PATH]. For all files of a task, end with a colon, "
+                        + "as in: client cp TASK: DEST")
+        }
+        guard !destination.isEmpty else { throw ValidationError("The destination is empty.") }
+        do {
+            if !path.isEmpty { _ = try TreePath(path) }
+        } catch {
+            throw ValidationError(error.description)
+        }
+        return (task, path)
+    }
+
+    func run() async throws {
+        let (name, path) = try parts()
+        try await reporting {
+            let api = BlobAPI(connection: try Connection(common.node))
+            let task = try await api.connection.findTask(name)
+            let found = try await TaskTree.find(of: task, path: path, api.connection)
+            let download = TreeDownload(api: api, tree: found.digest, task: task.id, force: force)
+            if destination != "-" { download.interruption.begin() }
+            try await download.read { [destination] manifest, source in
+                let selection = try FileSelection(
+                    path.isEmpty ? .all(patterns: []) : .path(path), in: manifest, from: source)
+                if selection.omitsGit {
+                    Output.error("client: skipped .git; to copy it, name it: \(name):.git")
+                }
+                guard selection.entryCount > 0 else { throw found.absence(of: path) }
+                guard destination != "-" else {
+                    return try CopyCommand.show(selection, of: manifest, from: source)
+                }
+                try download.merge(selection, from: source, into: destination)
+            }
+        }
+    }
+
+    private static func show(
+        _ selection: FileSelection, of manifest: TreeManifest, from source: BlobDownloader
+    ) throws {
+        guard selection.fileCount == 1, let file = selection.lastFile else {
+            throw ClientFailure(
+                "cp: '-' takes one file, but \(selection.fileCount) are selected; name one, or "
+                    + "copy them to a folder")
+        }
+        guard file.kind == .file else {
+            let target = String(decoding: file.linkTarget, as: UTF8.self)
+            throw ClientFailure("cp: \(file.path) is a link to \(target), not a regular file")
+        }
+        try manifest.readFile(file.path, from: source) { bytes in
+            // A failure to write is reported at the exit.
+            (try? Output.deliver(bytes, to: 1)) != nil
+        }
+    }
+}

@@ -1,0 +1,72 @@
+import ControlAPI
+import FileTrees
+import Model
+
+/// Brings the files of an attached task back when it has ended, or says where they are.
+struct FileReturn: Sendable {
+    let api: BlobAPI
+    /// Whether the files are copied; otherwise they are only mentioned.
+    let isWanted: Bool
+    /// The `--download` patterns, which the node has applied already.
+    let patterns: [String]
+    /// The upload cache of `folder`, if that was sent as the top of `/work`.
+    var cache: UploadCache?
+    var folder = "."
+    /// Whether signals are caught, which cannot be undone.
+    var catchesSignals = true
+
+    /// The command that copies all files of a task to the current folder.
+    static func command(for task: String) -> String { "client cp \(task): ." }
+
+    /// Does it, and reports all problems on standard error.
+    ///
+    /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
+    func run(for task: TaskView) async -> Int32? {
+        if let error = task.outputs?.error {
+            Output.error(
+                "client: the task's files were not stored: \(error); run the task again when "
+                    + "that is fixed, or keep fewer files with --download")
+            return 125
+        }
+        guard let files = task.outputs?.files else {
+            if task.started != nil, task.state != "lost" { report(unmatched: patterns) }
+            return nil
+        }
+        let command = FileReturn.command(for: task.id)
+        guard isWanted else {
+            Output.error(
+                "client: the task wrote files (\(UsageText.bytes(files.sizeBytes))); to get "
+                    + "them, run: \(command)")
+            return nil
+        }
+        do {
+            try await reporting(code: 125) { try await download(files.tree(), of: task.id) }
+            return nil
+        } catch {
+            let failure = error as? ClientFailure ?? ClientFailure("\(error)", code: 125)
+            Output.error(
+                "client: the task's files did not all come back: \(failure.message); to try "
+                    + "again, run: \(command)")
+            return failure.code
+        }
+    }
+
+    private func download(_ tree: FileTree, of task: String) async throws {
+        let download = TreeDownload(api: api, tree: tree.digest, task: task, cache: cache)
+        if catchesSignals { download.interruption.begin() }
+        try await download.read { manifest, source in
+            let selection = try FileSelection(.all(patterns: patterns), in: manifest, from: source)
+            if selection.entryCount > 0 {
+                try download.merge(selection, from: source, into: folder)
+            }
+            guard !patterns.isEmpty else { return }
+            report(unmatched: try DownloadGlobs(patterns).unmatched(in: manifest, from: source))
+        }
+    }
+
+    private func report(unmatched patterns: [String]) {
+        for pattern in patterns {
+            Output.error("client: --download \(RunLine.quoted(pattern)) matched no file in /work")
+        }
+    }
+}

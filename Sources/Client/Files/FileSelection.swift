@@ -1,0 +1,104 @@
+import ControlAPI
+import FileTrees
+import Model
+
+/// The entries of a tree that are downloaded, found by reading its manifest.
+struct FileSelection {
+    /// What the user asked for.
+    enum Request: Sendable {
+        /// Everything; the top-level `.git` only if one of these patterns names it.
+        case all(patterns: [String])
+        /// A file, a folder or a glob, as `client cp` takes it.
+        case path(String)
+    }
+
+    /// The file or folder that is copied.
+    private var subpath = TreePath.root
+    /// Whether a folder's content is copied instead of the folder.
+    private var takesContent = false
+    /// How many entries are selected, and the size of the files among them.
+    private(set) var entryCount = 0
+    private(set) var sizeBytes: UInt64 = 0
+    /// How many of them are not folders, and the last of those.
+    private(set) var fileCount = 0
+    private(set) var lastFile: TreeEntry?
+    /// Whether entries were left out because they are in the top-level `.git`.
+    private(set) var omitsGit = false
+
+    private var globs: DownloadGlobs?
+    /// The folders that match a glob or lead to a match.
+    private var folders: Set<TreePath> = []
+    private let includesGit: Bool
+
+    /// A task must not change the user's repository, whose hooks and settings run programs.
+    private static let git = Array(".git".utf8)
+
+    init(_ request: Request, in manifest: TreeManifest, from source: some BlobSource) throws {
+        switch request {
+        case .all(let patterns):
+            includesGit = patterns.contains(where: FileSelection.namesGit)
+            try collect(manifest, source)
+        case .path(let text):
+            includesGit = FileSelection.namesGit(text)
+            subpath = try TreePath(text)
+            takesContent = text.fields(separatedBy: "/").last == "."
+            try collect(manifest, source)
+            // A name that contains `*`, `?` or `[` means itself if it exists.
+            let start = try FileSelection.literalStart(of: text)
+            guard entryCount == 0, start != subpath else { return }
+            globs = try DownloadGlobs([subpath.description])
+            (subpath, takesContent) = (start, true)
+            try collect(manifest, source)
+        }
+    }
+
+    /// The part of a path before its first name with a wildcard.
+    static func literalStart(of text: String) throws -> TreePath {
+        let names = try TreePath(text).description.fields(separatedBy: "/")
+        let literal = names.prefix { !$0.utf8.contains(where: #"*?[\"#.utf8.contains) }
+        return try TreePath((["."] + literal).joined(separator: "/"))
+    }
+
+    /// Options with which the unpacker writes the selected entries.
+    var mergeOptions: MergeOptions {
+        var options = MergeOptions()
+        options.subpath = subpath
+        options.takesContent = takesContent
+        options.isExcluded = excludes
+        return options
+    }
+
+    /// Whether an entry at or below `subpath` is left out, with all that is below it.
+    private func excludes(_ path: TreePath) -> Bool {
+        if isHidden(path) { return true }
+        guard let globs, !path.contains(subpath) else { return false }
+        return !folders.contains(path) && !globs.matches(path, isFolder: false)
+    }
+
+    private static func namesGit(_ pattern: String) -> Bool {
+        (try? TreePath(pattern)).map(isInGit) ?? false
+    }
+
+    private static func isInGit(_ path: TreePath) -> Bool {
+        path.bytes.prefix { $0 != UInt8(ascii: "/") }.elementsEqual(git)
+    }
+
+    private func isHidden(_ path: TreePath) -> Bool { !includesGit && FileSelection.isInGit(path) }
+
+    private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
+        var parents: [TreePath] = []
+        try manifest.forEachEntry(from: source) { entry in
+            guard subpath.contains(entry.path) else { return }
+            while parents.last?.contains(entry.path) == false { parents.removeLast() }
+            if entry.kind == .folder { parents.append(entry.path) }
+            guard globs?.matches(entry.path, isFolder: entry.kind == .folder) != false else {
+                return
+            }
+            guard !isHidden(entry.path) else { return omitsGit = true }
+            if globs != nil { folders.formUnion(parents) }
+            entryCount += 1
+            if entry.kind == .file { sizeBytes += entry.sizeBytes }
+            if entry.kind != .folder { (fileCount, lastFile) = (fileCount + 1, entry) }
+        }
+    }
+}

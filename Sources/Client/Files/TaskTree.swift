@@ -1,0 +1,82 @@
+import ControlAPI
+import FileTrees
+import Model
+import NIOCore
+import NIOHTTP1
+
+/// The tree from which `client cp` reads: an ended task's outputs, or a snapshot of a running one.
+struct TaskTree: Sendable {
+    let digest: BlobDigest
+    private let task: TaskView
+
+    /// How long a failed snapshot is repeated: a task that is ending stores its outputs first.
+    private static let endingMax: Duration = .seconds(20)
+
+    /// Finds the tree that holds `path`, which is empty for all outputs.
+    ///
+    /// - Throws: `ClientFailure` that says why the task has no files.
+    static func find(of task: TaskView, path: String, _ connection: Connection) async throws
+        -> TaskTree
+    {
+        var task = task
+        let begin = ContinuousClock.now
+        while task.state == "running", task.spec?.files != nil {
+            do {
+                return try await snapshot(of: task, path: path, connection)
+            } catch let error as ServerError {
+                let mayBeEnding = ["unavailable", "conflict", "overloaded"].contains(error.code)
+                task = try await connection.ask(
+                    .GET, "\(APIPaths.task(task.id))?wait=\(mayBeEnding ? 1 : 0)",
+                    as: TaskView.self)
+                guard task.state == "running" else { break }
+                guard mayBeEnding, ContinuousClock.now - begin < endingMax else { throw error }
+            }
+        }
+        if let problem = problem(of: task) { throw ClientFailure("task \(task.id) \(problem)") }
+        guard let files = task.outputs?.files else { throw absence(of: path, in: task) }
+        return TaskTree(digest: try files.tree().digest, task: task)
+    }
+
+    /// Why nothing can be copied from a task that does not run, whatever the path.
+    static func problem(of task: TaskView) -> String? {
+        if task.spec?.files == nil, task.outputs?.files == nil {
+            return "has no files: only a task that is run with --here, --upload or --download "
+                + "has a /work folder"
+        }
+        if !task.isTerminal {
+            return "has not started, so it has no files yet; see: client why \(task.id)"
+        }
+        if let error = task.outputs?.error { return "could not store its files: \(error)" }
+        if task.outputs?.lost == true {
+            return "has lost its files: no reachable node has them; try again when the node "
+                + "that ran it is back, or run the task again"
+        }
+        if task.state == "lost", task.outputs?.files == nil {
+            return "was lost before its files were stored; run it again"
+        }
+        return nil
+    }
+
+    /// The error for a path that selects nothing.
+    func absence(of path: String) -> ClientFailure { TaskTree.absence(of: path, in: task) }
+
+    private static func absence(of path: String, in task: TaskView) -> ClientFailure {
+        let subject = "task \(task.id) has no " + (path.isEmpty ? "output files" : "file \(path)")
+        guard task.isTerminal else { return ClientFailure("\(subject) yet") }
+        let kept =
+            task.spec?.files?.download.map {
+                "the files that match --download \($0.map(RunLine.quoted).joined(separator: ", "))"
+            } ?? "the files that it created or changed in /work"
+        return ClientFailure("\(subject); it keeps only \(kept)")
+    }
+
+    private static func snapshot(
+        of task: TaskView, path: String, _ connection: Connection
+    ) async throws -> TaskTree {
+        let start = path.isEmpty ? nil : try FileSelection.literalStart(of: path).description
+        let view = try await connection.ask(
+            .POST, "\(APIPaths.task(task.id))/snapshot", SnapshotRequest(path: start),
+            as: TreeView.self, timeout: BlobAPI.treeWait)
+        return TaskTree(digest: try view.tree().digest, task: task)
+    }
+}

@@ -1,0 +1,80 @@
+import ControlAPI
+import FileTrees
+import Model
+
+/// Copies files of a task's tree to this machine.
+struct TreeDownload: Sendable {
+    let api: BlobAPI
+    let tree: BlobDigest
+    /// The task's whole ID: local files that changed after its time are kept.
+    let task: String
+    var force = false
+    /// The upload cache of the destination, which learns of the files that are written.
+    var cache: UploadCache?
+    let interruption = Interruption()
+
+    /// How many kept files get a message of their own.
+    private static let conflictsShownMax = 20
+
+    /// Reads the manifest and hands it to `body`, which runs on a thread that may block.
+    ///
+    /// - Throws: `ClientFailure` with the signal's exit code after an interruption.
+    func read<Value: Sendable>(
+        _ body: @escaping @Sendable (TreeManifest, BlobDownloader) throws -> Value
+    ) async throws -> Value {
+        do {
+            return try await onThread {
+                let source = BlobDownloader(api, tree: tree) { interruption.signal != nil }
+                return try body(try TreeManifest(root: tree, from: source), source)
+            }
+        } catch {
+            guard let signal = interruption.signal else { throw error }
+            throw ClientFailure("the download was interrupted", code: 128 + signal)
+        }
+    }
+
+    /// Writes the selected entries, and reports the local files that were kept; blocks.
+    func merge(_ selection: FileSelection, from source: BlobDownloader, into destination: String)
+        throws
+    {
+        let bar = ProgressBar("downloading", totalBytes: selection.sizeBytes)
+        defer { bar.finish() }
+        var conflictCount = 0
+        var options = selection.mergeOptions
+        options.unchangedSinceNanoseconds = TreeDownload.nanoseconds(of: task)
+        options.force = force
+        options.cache = cache
+        options.progress = { bar.update(doneBytes: $0.sizeBytes) }
+        options.isCanceled = { interruption.signal != nil }
+        options.conflict = { conflict in
+            conflictCount += 1
+            if conflictCount <= Self.conflictsShownMax { Output.error(Self.message(conflict)) }
+        }
+        try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
+        if conflictCount > Self.conflictsShownMax {
+            Output.error(
+                "client: kept \(conflictCount - Self.conflictsShownMax) more local files; the "
+                    + "task's versions are beside them, as NAME\(options.conflictSuffix)")
+        }
+    }
+
+    /// The Unix time at which a task's ID was drawn; `nil` for an ID that holds none.
+    static func nanoseconds(of task: String) -> Int64? {
+        guard let high = TaskID(task)?.value.high, high >> 12 & 0xF == 7 else { return nil }
+        let time = Int64(high >> 16).multipliedReportingOverflow(by: 1_000_000)
+        return time.overflow ? nil : time.partialValue
+    }
+
+    private static func message(_ conflict: MergeConflict) -> String {
+        func shown(_ path: String) -> String {
+            path.utf8.starts(with: "./".utf8) ? String(path.unicodeScalars.dropFirst(2)) : path
+        }
+        let reason =
+            switch conflict.reason {
+            case .changedLocally: "has changed since the task was submitted"
+            case .differentKind: "is a different kind of file"
+            }
+        return "client: kept \(shown(conflict.path)), which \(reason); the task's version is "
+            + shown(conflict.savedAs)
+    }
+}

@@ -1,0 +1,86 @@
+import ControlAPI
+import FileTrees
+import Model
+import Synchronization
+
+/// Packs local files, stores them on a node as a tree, and waits for its copies on other nodes.
+struct TreeUpload: Sendable {
+    let api: BlobAPI
+    let sources: [PackSource]
+    let cache: UploadCache?
+    /// How many nodes must store the tree, as in the submission.
+    let ack: String?
+
+    /// How long packing runs before a second walk adds up the total; quick uploads are spared it.
+    private static let measureDelay: Duration = .milliseconds(ProgressBar.isAvailable ? 300 : 3_000)
+
+    /// Uploads.
+    ///
+    /// - Returns: The tree; `nil` if it has no entries.
+    func run() async throws -> FileTree? {
+        let tree: FileTree
+        do {
+            tree = try await store(reportsSkipped: true)
+        } catch let error as ServerError where error.status == 409 {
+            // The node has removed blobs since it said that it had them.
+            tree = try await store(reportsSkipped: false)
+        }
+        guard tree.entryCount > 0 else { return nil }
+        // How many bytes the other nodes lack is not known.
+        let bar = ProgressBar("copying to other nodes")
+        defer { bar.finish() }
+        try await api.copy(tree.digest, ack: ack) { bar.update(doneBytes: $0) }
+        return tree
+    }
+
+    private func store(reportsSkipped: Bool) async throws -> FileTree {
+        let bar = ProgressBar("uploading")
+        defer { bar.finish() }
+        let cached = cache?.blobs() ?? []
+        let present = Set(cached).subtracting(try await api.missing(of: cached))
+        let uploader = BlobUploader(api)
+        let measuring = Task { await measure(for: bar, uploader) }
+        defer {
+            measuring.cancel()
+            uploader.fail(CancellationError())
+        }
+        let result = try await onThread {
+            var options = PackOptions()
+            options.cache = cache
+            options.presentBlobs = present
+            options.progress = { bar.update(doneBytes: $0.sizeBytes) }
+            let result = try TreePacker.pack(sources, into: uploader, options: options)
+            try uploader.finish()
+            return result
+        }
+        if reportsSkipped, let first = result.skipped.first {
+            let others = result.skippedCount > 1 ? " and \(result.skippedCount - 1) more" : ""
+            Output.error(
+                "client: skipped \(first)\(others): sockets, FIFOs and devices are not uploaded")
+        }
+        if result.tree.entryCount > 0 { try await api.store(result.tree) }
+        return result.tree
+    }
+
+    /// Gives the bar its total, and ends an upload early that would exceed the limits.
+    private func measure(for bar: ProgressBar, _ uploader: BlobUploader) async {
+        guard (try? await Task.sleep(for: TreeUpload.measureDelay)) != nil else { return }
+        let isCanceled = Atomic(false)
+        do {
+            let total = try await withTaskCancellationHandler {
+                try await onThread {
+                    var options = PackOptions()
+                    options.isCanceled = { isCanceled.load(ordering: .relaxed) }
+                    return try TreePacker.measure(sources, options: options)
+                }
+            } onCancel: {
+                isCanceled.store(true, ordering: .relaxed)
+            }
+            bar.update(totalBytes: total.sizeBytes)
+        } catch let error as FileTreeError where [.limit, .clash].contains(error.code) {
+            uploader.fail(error)
+        } catch {
+            // The packer reports what it cannot read.
+        }
+    }
+}

@@ -1,0 +1,96 @@
+import ControlAPI
+import FileTrees
+import Glibc
+import Model
+
+/// Which local files a task gets, and where they go in `/work`.
+struct UploadPlan: Sendable {
+    private(set) var sources: [PackSource] = []
+    /// The task's command; its program has another path if that was outside the folder.
+    private(set) var command: [String]
+    /// The program's path in `/work`, if it is the only reason for the upload.
+    ///
+    /// Such a task must also be submitted when the upload is impossible.
+    private(set) var fallbackProgram: String?
+
+    /// Where a program goes whose name is taken by another upload.
+    static let spareFolder = ".magpie-program"
+
+    /// Checks the flags against the files in `folder`; reads no file's content.
+    ///
+    /// - Throws: `InvalidInput` or `FileTreeError` for an upload that cannot work.
+    init(_ files: FileArguments, for spec: SpecView, in folder: String = ".") throws {
+        command = spec.command
+        if files.here { sources = [PackSource(path: folder, usesIgnoreRules: true)] }
+        for word in files.upload {
+            let source = try UploadSource.parse(word, in: folder)
+            if !sources.contains(source) { sources.append(source) }
+        }
+        guard let word = command.first, !word.isAbsolutePath, word.utf8.contains(UInt8(ascii: "/"))
+        else { return }
+        let program = LocalPath(word, in: folder)
+        guard program.type == S_IFREG,
+            let own = program.namesInsideFolder?.joined(separator: "/") ?? program.name,
+            let path = try? TreePath(own)
+        else { return }
+        if !files.isGiven {
+            sources = [PackSource(path: program.path, destination: path)]
+            fallbackProgram = own
+        } else if (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true {
+            // In another working directory the path does not name the local file.
+            let place = try add(program, at: path)
+            if place != path || program.names.contains("..") { command[0] = "./\(place)" }
+        }
+    }
+
+    /// Whether the current folder is the top of `/work`, so that a path means the same in both.
+    var mirrorsFolder: Bool {
+        let folder = LocalPath(".").resolved
+        return sources.contains { $0.destination.isRoot && LocalPath($0.path).resolved == folder }
+    }
+
+    /// Adds the program unless the uploads bring it.
+    ///
+    /// - Returns: Its path in `/work`.
+    private mutating func add(_ program: LocalPath, at path: TreePath) throws -> TreePath {
+        let isInside = program.namesInsideFolder != nil
+        if !isInside, let place = try placeAmongUploads(of: program) { return place }
+        var place = path
+        if let kind = try occupant(of: path) {
+            if isInside, kind != .folder { return path }
+            place = try TreePath("\(UploadPlan.spareFolder)/\(path)")
+        }
+        sources.append(PackSource(path: program.path, destination: place))
+        return place
+    }
+
+    /// Where an upload puts a program that is outside the current folder.
+    private func placeAmongUploads(of program: LocalPath) throws -> TreePath? {
+        guard let names = program.resolved.map({ LocalPath($0).names }) else { return nil }
+        for source in sources {
+            guard let top = LocalPath(source.path).resolved.map({ LocalPath($0).names }),
+                names.starts(with: top)
+            else { continue }
+            let rest = names.dropFirst(top.count).joined(separator: "/")
+            let place = try TreePath("\(source.destination)/\(rest)")
+            if try occupant(of: place) == .file { return place }
+        }
+        return nil
+    }
+
+    /// What the uploads have at a path, or the link or file that is in the way of it.
+    ///
+    /// Walks only along the path, with the packer's own ignore rules.
+    private func occupant(of path: TreePath) throws -> TreeEntryKind? {
+        guard !sources.isEmpty else { return nil }
+        var found: TreeEntryKind?
+        var options = PackOptions()
+        options.filter = { entry, status in
+            guard entry.contains(path) else { return .skip }
+            if entry == path || status.kind != .folder { found = status.kind }
+            return .include
+        }
+        _ = try TreePacker.measure(sources, options: options)
+        return found
+    }
+}

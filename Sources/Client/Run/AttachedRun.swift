@@ -1,0 +1,60 @@
+import ArgumentParser
+import ControlAPI
+import Glibc
+
+/// Stays with a task that was just submitted: its input, its output, its files and its exit code.
+struct AttachedRun {
+    let connection: Connection
+    let task: TaskView
+    let submission: FileSubmission
+    let interrupts: SignalForwarder
+    let terminal: Terminal?
+    let typing: InputForwarder?
+
+    /// Follows the task to its end.
+    ///
+    /// - Throws: `ExitCode` with the task's code, or `ClientFailure`.
+    func run() async throws {
+        defer { terminal?.restore() }
+        let ending: Attachment.Ending
+        do {
+            ending = try await Attachment(connection: connection, task: task.id).follow()
+        } catch {
+            throw await failure(after: error)
+        }
+        terminal?.restore()
+        interrupts.stop()
+        typing?.end()
+        var fileCode: Int32?
+        if let ended = ending.task { fileCode = await submission.fileReturn.run(for: ended) }
+        if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }
+        if let gap = ending.gap { Output.error("client: \(gap)") }
+        guard let ended = ending.task else { return }
+        let code = ending.code(of: ended)
+        if let cause = submission.explanation(for: ended) { Output.error("client: \(cause)") }
+        throw ExitCode(code == 0 ? fileCode ?? 0 : code)
+    }
+
+    /// Stops the task if its output cannot be written, and still fetches its files.
+    private func failure(after error: any Error) async -> any Error {
+        // Who reads the output may have been ended by the same signal.
+        let isHungUp = interrupts.heedTerminal()
+        await interrupts.settle()
+        let files = submission.fileReturn
+        if files.isWanted {
+            terminal?.restore()
+            var waiter = TaskWaiter(of: [task], connection)
+            if isHungUp || Output.failure != nil, let ended = try? await waiter.end(of: task.id) {
+                interrupts.stop()
+                _ = await files.run(for: ended)
+            } else {
+                Output.error(
+                    "client: to get the task's files, run: \(FileReturn.command(for: task.id))")
+            }
+        }
+        guard isHungUp else { return error }
+        return ClientFailure(
+            "the terminal was closed, so the task is being stopped; see: client status \(task.id)",
+            code: 128 + SIGHUP)
+    }
+}

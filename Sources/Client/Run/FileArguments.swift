@@ -1,0 +1,50 @@
+import ArgumentParser
+import ControlAPI
+import FileTrees
+import Model
+
+/// The flags of `client run` that send files to the task and bring files back.
+struct FileArguments: ParsableArguments {
+    @Flag(
+        help: ArgumentHelp(
+            "Send the current folder to /work, except what .gitignore and .magpieignore exclude. "
+                + "New and changed files come back when the task ends."))
+    var here = false
+    @Option(
+        help: ArgumentHelp(
+            "Send a file or folder to /work, under its own path or as DEST. Repeatable.",
+            valueName: "src[:dest]"))
+    var upload: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Keep only the files in /work that match this glob, and copy them to the current "
+                + "folder when the task ends. Quote the pattern. Repeatable.",
+            valueName: "pattern"))
+    var download: [String] = []
+
+    /// Whether any of the flags was given.
+    var isGiven: Bool { here || !upload.isEmpty || !download.isEmpty }
+    /// Whether an attached run copies the task's files to the current folder.
+    var returnsFiles: Bool { here || !download.isEmpty }
+
+    /// Sets what is known before the upload: that the task has files, and which of them it keeps.
+    func read(into spec: inout SpecView) throws {
+        guard isGiven else { return }
+        let patterns = download.map(FileArguments.relative)
+        spec.files = FilesView(download: patterns.isEmpty ? nil : patterns)
+        do {
+            _ = try spec.files?.files()
+            _ = try DownloadGlobs(patterns)
+        } catch {
+            throw ClientFailure("run: --download: \(error)", code: 125)
+        }
+    }
+
+    /// A pattern without a leading `/work/`.
+    private static func relative(_ pattern: String) -> String {
+        let names = pattern.fields(separatedBy: "/")
+        guard names.prefix(2).joined(separator: "/") == TaskFiles.directory else { return pattern }
+        let rest = names.dropFirst(2).drop(while: \.isEmpty)
+        return rest.isEmpty ? "." : rest.joined(separator: "/")
+    }
+}

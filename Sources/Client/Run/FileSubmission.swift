@@ -1,0 +1,78 @@
+import ControlAPI
+import FileTrees
+import Model
+
+/// A submission together with the upload that comes before it.
+///
+/// A program that is sent only because the command names it must not make a submission fail: the
+/// container may have that command. The task is then submitted without files.
+struct FileSubmission {
+    private let api: BlobAPI
+    private let plan: UploadPlan
+    private let files: FileArguments
+    /// The request as it is without the upload.
+    private let plain: SubmitRequest
+    private var request: SubmitRequest
+    private var cache: UploadCache?
+    /// Why the program was not sent along.
+    private var omission: String?
+
+    init(_ request: SubmitRequest, _ plan: UploadPlan, _ files: FileArguments, to api: BlobAPI) {
+        (self.api, self.plan, self.files) = (api, plan, files)
+        (plain, self.request) = (request, request)
+    }
+
+    /// What is done with the task's files when it has ended.
+    var fileReturn: FileReturn {
+        FileReturn(
+            api: api, isWanted: files.returnsFiles, patterns: plain.spec.files?.download ?? [],
+            cache: plan.mirrorsFolder ? cache : nil)
+    }
+
+    /// Uploads the files, if there are any; no task exists before `submit`.
+    mutating func upload(caches: @autoclosure () -> UploadCacheFolder?) async throws {
+        guard files.isGiven || plan.fallbackProgram != nil else { return }
+        do {
+            try await reporting(code: 125) {
+                try await api.checkSupport()
+                let inputs = plan.sources.isEmpty ? nil : try await send(caches())
+                request.spec.command = plan.command
+                request.spec.files = FilesView(
+                    inputs: inputs.map { TreeView($0) }, download: plain.spec.files?.download,
+                    program: plan.fallbackProgram)
+            }
+        } catch let failure as ClientFailure {
+            guard plan.fallbackProgram != nil else {
+                throw ClientFailure("\(failure.message); no task was submitted", code: 125)
+            }
+            omission = failure.message
+        }
+    }
+
+    /// Submits the task.
+    mutating func submit() async throws -> SubmitReply {
+        do {
+            return try await Submission(connection: api.connection, request: request).submit()
+        } catch let failure as ClientFailure
+            where failure.isRefusal && request.spec.files?.program != nil
+        {
+            (omission, request) = (failure.message, plain)
+            return try await submit()
+        }
+    }
+
+    /// Says why the program was not sent, if the task has failed for lack of it.
+    func explanation(for task: TaskView) -> String? {
+        guard let omission, task.exitCode == 127, task.reason.contains("not found") else {
+            return nil
+        }
+        return "\(plan.command[0]) could not be sent along: \(omission)"
+    }
+
+    private mutating func send(_ caches: UploadCacheFolder?) async throws -> FileTree? {
+        cache = caches?.cache(for: plan.sources)
+        defer { caches?.prune() }
+        return try await TreeUpload(api: api, sources: plan.sources, cache: cache, ack: plain.ack)
+            .run()
+    }
+}

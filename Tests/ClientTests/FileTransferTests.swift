@@ -1,0 +1,167 @@
+import ArgumentParser
+import ControlAPI
+import FileTrees
+import Foundation
+import Model
+import Testing
+
+@testable import Client
+
+/// Uploads and downloads against a node that answers as the test says.
+@Suite(.timeLimit(.minutes(2))) struct FileTransferTests {
+    /// An ID from the year 2100, and one from 2025: before and after any local file was written.
+    private static let lateID = "03bb2cc3-d800-7000-8000-000000000001"
+    private static let earlyID = "01942000-0000-7000-8000-000000000001"
+
+    private static func task(_ id: String = lateID, _ state: String = "complete") -> TaskView {
+        TaskView(id: id, state: state, command: ["./job.sh"], submitted: "t")
+    }
+
+    struct Upload: CustomTestStringConvertible, Sendable {
+        var isExplicit = false
+        /// The route whose first request is refused, and how.
+        let route: String
+        let status: Int
+        var code = "conflict"
+        /// Whether the last submission has files; `nil` if there is none.
+        let hasFiles: Bool?
+        var testDescription: String { "\(status) at \(route), explicit: \(isExplicit)" }
+    }
+
+    private static let uploads: [Upload] = [
+        Upload(route: "/v1/blobs/missing", status: 404, hasFiles: false),
+        Upload(route: "/v1/blobs/sha256", status: 507, hasFiles: false),
+        Upload(route: "/v1/tasks", status: 409, hasFiles: false),
+        Upload(route: "/v1/trees", status: 409, hasFiles: true),
+        Upload(route: "/v1/blobs/sha256", status: 503, code: "unavailable", hasFiles: true),
+        Upload(route: "/v1/blobs/sha256", status: 429, code: "overloaded", hasFiles: true),
+        Upload(isExplicit: true, route: "/v1/blobs/missing", status: 404, hasFiles: nil),
+        Upload(isExplicit: true, route: "/v1/blobs/sha256", status: 507, hasFiles: nil),
+    ]
+
+    private static func accept(_ request: FakeNode.Request) throws -> FakeNode.Answer {
+        if request.path.hasSuffix("/copies") { return .whole(200, "{\"bytes\":0,\"copies\":2}\n") }
+        if request.path == APIPaths.missingBlobs { return .whole(200, request.body) }
+        return .whole(201, try FakeNode.text(SubmitReply(task: task(), copies: 2)))
+    }
+
+    @Test(arguments: uploads)
+    func `a failed upload stops only a run that asked for it`(row: Upload) async throws {
+        let folder = try ScratchFolder(["job.sh"])
+        let run = try RunCommand.parse((row.isExplicit ? ["--here"] : []) + ["./job.sh"])
+        let plan = try UploadPlan(run.files, for: try run.spec(), in: folder.path)
+        let refusals = DispatchSemaphore(value: 0)
+        refusals.signal()
+        try await FakeNode.run { request, _ in
+            let isRefused =
+                request.path.hasPrefix(row.route) && refusals.wait(timeout: .now()) == .success
+            return isRefused ? try FakeNode.refusal(row.status, row.code) : try Self.accept(request)
+        } _: { node, connection in
+            var submission = FileSubmission(
+                SubmitRequest(id: Self.lateID, spec: try run.spec()), plan, run.files,
+                to: BlobAPI(connection: connection))
+            do {
+                try await submission.upload(caches: nil)
+                _ = try await submission.submit()
+            } catch let failure as ClientFailure {
+                #expect(failure.code == 125)
+                #expect(failure.message.contains("upgrade") == (row.status == 404))
+            }
+            let last = node.requests.last { $0.path == APIPaths.tasks }
+            #expect(last?.body.contains(#""program":"job.sh""#) == row.hasFiles)
+            var ended = Self.task()
+            #expect(submission.explanation(for: ended) == nil)
+            (ended.exitCode, ended.reason) = (127, "command not found")
+            #expect((submission.explanation(for: ended) != nil) == (row.hasFiles == false))
+        }
+    }
+
+    /// Returns a task's files `a` and `.git/config` into a folder that has its own `a`.
+    private func returned(
+        id: String = lateID, patterns: [String] = [], isWanted: Bool = true, isLost: Bool = false
+    ) async throws -> (code: Int32?, files: [String: String]) {
+        let (tree, blobs) = try ScratchFolder(["a", ".git/config"]).packed()
+        let folder = try ScratchFolder()
+        try folder.write("mine", to: "a")
+        var task = Self.task(id)
+        task.outputs = OutputsView(files: TreeView(tree))
+        var code: Int32?
+        try await FakeNode.run { request, number in
+            let digest = BlobDigest(String(request.path.dropFirst("/v1/blobs/".count).prefix(71)))
+            guard !isLost, let bytes = digest.flatMap({ blobs[$0] }) else {
+                return try FakeNode.refusal(404, "not_found")
+            }
+            return number == 1 ? .end : .bytes(bytes)
+        } _: { _, connection in
+            code = await FileReturn(
+                api: BlobAPI(connection: connection), isWanted: isWanted, patterns: patterns,
+                folder: folder.path, catchesSignals: false
+            ).run(for: task)
+        }
+        return (code, folder.files)
+    }
+
+    @Test func `files come back without replacing edits or the repository`() async throws {
+        #expect(try await returned() == (nil, ["a": "a"]))
+        #expect(try await returned(id: Self.earlyID) == (nil, ["a": "mine", "a.task": "a"]))
+        #expect(try await returned(patterns: ["*"]) == (nil, ["a": "a"]))
+        #expect(try await returned(patterns: [".git"]).files[".git/config"] == ".git/config")
+        #expect(try await returned(isWanted: false) == (nil, ["a": "mine"]))
+        #expect(try await returned(isLost: true) == (125, ["a": "mine"]))
+    }
+
+    @Test(arguments: [
+        ("out", "out/a.csv out/b.txt out/sub/c.csv"), ("out/.", "a.csv b.txt sub/c.csv"),
+        ("/work/out/a.csv", "a.csv"), ("out/*.csv", "a.csv"), ("out/**/*.csv", "a.csv sub/c.csv"),
+        ("x[1]", "x[1]"), ("x[0-9]", "x1"), ("o*/s*", "out/sub/c.csv"), (".git/HEAD", "HEAD"),
+        (".*", ""), ("absent", ""),
+    ])
+    func `cp selects a file, a folder or a glob`(path: String, expected: String) throws {
+        let (tree, blobs) = try ScratchFolder([
+            "out/a.csv", "out/b.txt", "out/sub/c.csv", "x[1]", "x1", ".git/HEAD",
+        ]).packed()
+        let manifest = try TreeManifest(root: tree.digest, from: blobs)
+        let selection = try FileSelection(.path(path), in: manifest, from: blobs)
+        let folder = try ScratchFolder()
+        if selection.entryCount > 0 {
+            try TreeUnpacker.merge(
+                tree.digest, from: blobs, into: folder.path, options: selection.mergeOptions)
+        }
+        #expect(folder.files.keys.sorted().joined(separator: " ") == expected)
+        #expect(selection.fileCount == folder.files.count)
+    }
+
+    @Test(arguments: [
+        ("build:a:b x", "build a:b"), ("3f9a: -", "3f9a "), ("./x build:", "only be copied from"),
+        ("build x", "end with a colon"), (": x", "end with a colon"), ("build:../x x", "../x"),
+    ])
+    func `cp reads its arguments`(line: String, expected: String) {
+        do {
+            let (task, path) = try CopyCommand.parse(line.fields(separatedBy: " ")).parts()
+            #expect("\(task) \(path)" == expected)
+        } catch {
+            #expect(CopyCommand.message(for: error).contains(expected))
+        }
+    }
+
+    @Test func `cp reads the outputs of a task that ends during the snapshot`() async throws {
+        let tree = try ScratchFolder(["a"]).packed().tree
+        var running = Self.task(Self.lateID, "running")
+        running.spec = SpecView(command: ["sh"])
+        running.spec?.files = FilesView()
+        var ended = running
+        (ended.state, ended.outputs) = ("failed", OutputsView(files: TreeView(tree)))
+        try await FakeNode.run { [running, ended] request, number in
+            request.path.hasSuffix("/snapshot")
+                ? try FakeNode.refusal(409, "conflict")
+                : .whole(200, try FakeNode.text(number < 2 ? running : ended))
+        } _: { _, connection in
+            let found = try await TaskTree.find(of: running, path: "a", connection)
+            #expect(found.digest == tree.digest)
+        }
+        ended.outputs?.lost = true
+        #expect(TaskTree.problem(of: ended)?.contains("lost its files") == true)
+        running.state = "queued"
+        #expect(TaskTree.problem(of: running)?.contains("has not started") == true)
+    }
+}
