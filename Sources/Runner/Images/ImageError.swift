@@ -1,6 +1,6 @@
 import Glibc
 
-/// Why the image store could not do something.
+/// Why the image store or the blob store could not do something.
 ///
 /// Whatever the code, the operation left nothing behind, save what its documentation names.
 package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
@@ -15,6 +15,8 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
         package static let notFound = Code("not_found")
         /// The input is not what an image can be made of.
         package static let notAnImage = Code("not_an_image")
+        /// A file tree's manifest is invalid, or the tree is not as it was described.
+        package static let malformed = Code("malformed")
         /// An archive names paths that lead out of it.
         package static let unsafePath = Code("unsafe_path")
         /// There is nothing in the input.
@@ -27,7 +29,7 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
         package static let tooLarge = Code("too_large")
         /// An image for another kind of machine.
         package static let otherPlatform = Code("other_platform")
-        /// The image can't be used before blobs have come that are missing.
+        /// The image or tree can't be used before blobs have come that are missing.
         package static let incomplete = Code("incomplete")
         /// Somebody else does the same at the moment.
         package static let busy = Code("busy")
@@ -39,7 +41,7 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
         package static let denied = Code("denied")
         /// The registry's certificate is not trusted.
         package static let untrusted = Code("untrusted")
-        /// The registry can't be reached.
+        /// The registry or peer can't be reached.
         package static let unreachable = Code("unreachable")
         /// It took too long.
         package static let timedOut = Code("timed_out")

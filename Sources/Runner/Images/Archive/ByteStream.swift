@@ -1,4 +1,5 @@
 import CShims
+import FileTrees
 import Glibc
 import Model
 
@@ -7,7 +8,7 @@ import Model
 /// Belongs to one thread. A program that has not ended when the stream goes away is killed.
 final class ByteStream {
     /// The hash of all bytes that were fetched.
-    private(set) var hash = SHA256()
+    private(set) var hash = BlobHasher()
     /// How many bytes were fetched.
     private(set) var countBytes: UInt64 = 0
     /// What the stream is of, for errors.

@@ -216,7 +216,7 @@ extension ImageStore {
         for file in files.values { try Files.flush(file) }
         try locked { (catalog) throws(ImageError) in
             do throws(ImageError) {
-                for (digest, file) in files { try blobs.adopt(file, as: digest) }
+                for (digest, file) in files { try blobs.images.adopt(file, as: digest) }
                 let isKnown = catalog.images[digest] != nil
                 try catalog.register(digest, manifest)
                 guard let name else { return }

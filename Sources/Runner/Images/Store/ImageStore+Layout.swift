@@ -61,7 +61,8 @@ extension ImageStore {
         if let file = parts.files[digest] {
             bytes = Files.read(file) ?? []
         } else {
-            bytes = try blobs.verified(digest, sizeBytesMax: limits.configurationSizeBytesMax)
+            bytes = try blobs.images.verified(
+                digest, sizeBytesMax: limits.configurationSizeBytesMax)
         }
         let configuration = try ImageConfiguration(bytes, limits: limits)
         guard configuration.layers.count == manifest.layers.count else {

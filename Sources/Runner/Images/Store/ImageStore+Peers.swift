@@ -1,3 +1,4 @@
+import FileTrees
 import Foundation
 import Glibc
 package import Model
@@ -14,7 +15,7 @@ extension ImageStore {
     /// - Throws: `.notFound`, or `.corrupt` when it was damaged on disk and is removed now.
     package func manifest(_ image: ImageDigest) async throws(ImageError) -> [UInt8] {
         try await perform(on: light) { [self] () throws(ImageError) in
-            try blobs.verified(image, sizeBytesMax: limits.manifestSizeBytesMax)
+            try blobs.images.verified(image, sizeBytesMax: limits.manifestSizeBytesMax)
         }
     }
 
@@ -30,14 +31,8 @@ extension ImageStore {
         _ blob: ImageDigest, offset: UInt64, count: Int
     ) async throws(ImageError) -> [UInt8] {
         try await perform(on: light) { [self] () throws(ImageError) in
-            let descriptor = try blobs.open(blob)
-            defer { close(descriptor) }
-            guard let size = blobs.sizeBytes(of: blob), offset < size, count > 0 else { return [] }
-            let limit = min(count, ImageStore.readSizeBytesMax)
-            guard
-                let bytes = Files.read(from: descriptor, offset: offset, limit: limit)
-            else { throw .system("read", blobs.path(of: blob)) }
-            return bytes
+            try blobs.open(imageBlob: blob).read(
+                from: offset, count: max(0, min(count, ImageStore.readSizeBytesMax)))
         }
     }
 
@@ -48,7 +43,7 @@ extension ImageStore {
         of blob: ImageDigest, from offset: UInt64
     ) async throws(ImageError) -> ImageChunk {
         let bytes = try await read(blob, offset: offset, count: ImageChunk.sizeBytesMax)
-        guard let total = blobs.sizeBytes(of: blob), offset <= total,
+        guard let total = blobs.images.sizeBytes(of: blob), offset <= total,
             UInt64(bytes.count) <= total - offset
         else { throw ImageError(.notFound, "blob \(blob) is not on this node") }
         return ImageChunk(offset: offset, bytes: bytes, totalBytes: total)
@@ -59,7 +54,7 @@ extension ImageStore {
     /// - Throws: `.corrupt` when it was damaged on disk and is removed now.
     package func verify(_ blob: ImageDigest) async throws(ImageError) {
         try await perform(on: intake) { [self] () throws(ImageError) in
-            try blobs.verify(blob, until: deadline)
+            try blobs.images.verify(blob, until: deadline)
         }
     }
 
@@ -145,7 +140,7 @@ package final class BlobWriter: @unchecked Sendable {
     private let path: String
     private let descriptor: Int32
     /// Guarded by the store's lock, by convention: one caller at a time.
-    private var hash = SHA256()
+    private var hash = BlobHasher()
     private var written: UInt64 = 0
     private var isOver = false
 
@@ -197,7 +192,7 @@ package final class BlobWriter: @unchecked Sendable {
             var fresh = hash
             do throws(ImageError) {
                 try Files.writeAll(bytes, to: descriptor, path)
-                bytes.withUnsafeBytes { fresh.update($0) }
+                fresh.update(bytes)
             } catch {
                 throw giveUp(error)
             }

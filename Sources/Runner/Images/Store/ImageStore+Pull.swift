@@ -65,7 +65,8 @@ extension ImageStore {
                     reference.name.registry == nil ? "\(reference) from \(host)" : "\(reference)"
                 let skopeo = try Skopeo(tools, in: work, subject: subject, limits: limits)
                 let pull = RegistryPull(
-                    skopeo, host: host, access: try options(access, host, work), blobs: blobs,
+                    skopeo, host: host, access: try options(access, host, work),
+                    blobs: blobs.images,
                     limits: limits, monitor: monitor)
                 try pull.fetch(
                     reference.name,

@@ -75,7 +75,7 @@ extension ImageStore {
         guard isKnown else { throw ImageError(.notFound, "image \(image) is not on this node") }
         if let path = unpackedRoot(of: image) { return path }
         let manifest = try readManifest(image)
-        let missing = manifest.blobs.filter { blobs.sizeBytes(of: $0.digest) == nil }
+        let missing = manifest.blobs.filter { blobs.images.sizeBytes(of: $0.digest) == nil }
         guard missing.isEmpty else {
             throw ImageError(
                 .incomplete,
@@ -129,9 +129,9 @@ extension ImageStore {
         for (layer, content) in zip(manifest.layers, configuration.layers) {
             let digest = layer.blob.digest
             do throws(ImageError) {
-                guard blobs.has(layer.blob) else { throw blobs.removeDamaged(digest) }
+                guard blobs.images.has(layer.blob) else { throw blobs.images.removeDamaged(digest) }
                 // As with docker the content decides: media types are often wrong.
-                let path = blobs.path(of: digest)
+                let path = blobs.images.path(of: digest)
                 let stream = try decompressed(
                     path, try compression(of: path), subject: "layer \(digest)")
                 var tar = TarReader(stream, needsEnd: false)
@@ -144,8 +144,8 @@ extension ImageStore {
                 }
             } catch {
                 // Damage on this disk, or an image that was made so? The blob's own digest tells.
-                if error.code != .noSpace, blobs.sizeBytes(of: digest) != nil {
-                    try blobs.verify(digest, until: deadline)
+                if error.code != .noSpace, blobs.images.sizeBytes(of: digest) != nil {
+                    try blobs.images.verify(digest, until: deadline)
                 }
                 throw error
             }

@@ -26,6 +26,8 @@ package final class ImageStore: @unchecked Sendable {
     package let limits: ImageLimits
     /// What was found damaged and removed at the start, for people.
     package let notices: [String]
+    /// The node's blob store, which holds the images' blobs.
+    package let blobs: BlobStore
 
     let directory: String
     let tools: ImageTools
@@ -70,19 +72,21 @@ package final class ImageStore: @unchecked Sendable {
     ///
     /// - Parameters:
     ///   - directory: `images` below the node's data directory; one process at a time.
+    ///   - blobs: The blob store of that data directory; `nil` for one with the default budget.
     ///   - limits: The bounds of what is taken in.
     ///   - searchPath: Where tools are looked for; `nil` for the usual directories.
     /// - Throws: When the directory can't be used, or `names.json` is not what the store wrote.
     package convenience init(
-        directory: String, limits: ImageLimits = ImageLimits(), searchPath: [String]? = nil
+        directory: String, blobs: BlobStore? = nil, limits: ImageLimits = ImageLimits(),
+        searchPath: [String]? = nil
     ) throws(ImageError) {
         try self.init(
-            directory: directory, limits: limits, searchPath: searchPath, clock: ImageStore.realTime
-        )
+            directory: directory, blobs: blobs, limits: limits, searchPath: searchPath,
+            clock: ImageStore.realTime)
     }
 
     init(
-        directory: String, limits: ImageLimits, searchPath: [String]?,
+        directory: String, blobs: BlobStore? = nil, limits: ImageLimits, searchPath: [String]?,
         clock: @escaping @Sendable () -> Int64, sweep: BlockingQueue = BlockingQueue(width: 1)
     ) throws(ImageError) {
         self.directory = directory
@@ -90,18 +94,20 @@ package final class ImageStore: @unchecked Sendable {
         trash = Trash(directory: "\(directory)/trash")
         self.limits = limits
         tools = ImageTools(searchPath: searchPath ?? Programs.searchPath)
-        let blobs = BlobDirectory(path: "\(directory)/blobs/sha256")
         do {
             for folder in ["blobs/sha256", "images", "unpacked", "incoming", "work", "trash"] {
                 try Files.makeDirectory("\(directory)/\(folder)")
             }
         } catch { throw ImageError(error) }
+        let dataDirectory = Files.realPath("\(directory)/..")
+        let blobs = blobs ?? BlobStore(dataDirectory: dataDirectory, imageDirectory: directory)
+        self.blobs = blobs
         guard chmod(directory, 0o700) == 0 else { throw .system("close", directory) }
         for folder in ["incoming", "work"].map({ "\(directory)/\($0)" }) {
             for name in Files.names(in: folder) { try trash.clear("\(folder)/\(name)") }
         }
         var catalog = try ImageCatalog(
-            directory: directory, blobs: blobs, trash: trash, limits: limits, clock: clock)
+            directory: directory, blobs: blobs.images, trash: trash, limits: limits, clock: clock)
         notices = try catalog.tidy()
         self.catalog = catalog
         for image in catalog.images.keys.sorted() where !catalog.isFlushed(image) {
@@ -245,16 +251,15 @@ package final class ImageStore: @unchecked Sendable {
         return try body(path)
     }
 
-    var blobs: BlobDirectory { BlobDirectory(path: "\(directory)/blobs/sha256") }
-
     func readManifest(_ image: ImageDigest) throws(ImageError) -> ImageManifest {
-        let bytes = try blobs.verified(image, sizeBytesMax: limits.manifestSizeBytesMax)
+        let bytes = try blobs.images.verified(image, sizeBytesMax: limits.manifestSizeBytesMax)
         return try ImageManifest(bytes, limits: limits)
     }
 
     func readConfiguration(of manifest: ImageManifest) throws(ImageError) -> ImageConfiguration {
         let digest = manifest.configuration.digest
-        let bytes = try blobs.verified(digest, sizeBytesMax: limits.configurationSizeBytesMax)
+        let bytes = try blobs.images.verified(
+            digest, sizeBytesMax: limits.configurationSizeBytesMax)
         let configuration = try ImageConfiguration(bytes, limits: limits)
         guard configuration.layers.count == manifest.layers.count else {
             throw ImageError(
@@ -266,7 +271,7 @@ package final class ImageStore: @unchecked Sendable {
 
     var deadline: ContinuousClock.Instant { .now + limits.operationTimeMax }
 
-    private static let realTime: @Sendable () -> Int64 = {
+    static let realTime: @Sendable () -> Int64 = {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
         return Int64(now.tv_sec) * 1_000_000_000 + Int64(now.tv_nsec)

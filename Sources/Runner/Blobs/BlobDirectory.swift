@@ -1,9 +1,18 @@
+import FileTrees
 import Glibc
 import Model
 
-/// The files that are called by their digests.
-struct BlobDirectory {
+/// A folder of blobs, each in a file that is named by its digest.
+struct BlobDirectory: Sendable {
     let path: String
+
+    /// The unit in which file systems usually allocate space.
+    private static let blockSizeBytes: UInt64 = 4_096
+
+    /// The disk space that a blob of this size is counted with.
+    static func diskBytes(for sizeBytes: UInt64) -> UInt64 {
+        max(1, (sizeBytes + blockSizeBytes - 1) / blockSizeBytes) * blockSizeBytes
+    }
 
     func path(of digest: ImageDigest) -> String { "\(path)/\(digest.hex)" }
 
@@ -14,6 +23,11 @@ struct BlobDirectory {
             return nil
         }
         return UInt64(status.st_size)
+    }
+
+    /// The disk space of a blob; `nil` when it is not here.
+    func diskBytes(of digest: ImageDigest) -> UInt64? {
+        sizeBytes(of: digest).map(BlobDirectory.diskBytes)
     }
 
     /// Whether a blob is here in its full length.
@@ -33,12 +47,8 @@ struct BlobDirectory {
     ///
     /// - Throws: `.corrupt` when it is not what its name says; it is removed then.
     func verified(_ digest: ImageDigest, sizeBytesMax: Int) throws(ImageError) -> [UInt8] {
-        let descriptor = try open(digest)
-        defer { close(descriptor) }
-        guard let bytes = Files.read(from: descriptor, offset: 0, limit: sizeBytesMax + 1) else {
-            throw .system("read", path(of: digest))
-        }
-        guard ImageDigest(of: bytes) == digest else { throw removeDamaged(digest) }
+        let bytes = try BlobFile(digest, in: self).read(from: 0, count: sizeBytesMax + 1)
+        guard ImageDigest(hashing: bytes) == digest else { throw removeDamaged(digest) }
         return bytes
     }
 
@@ -56,11 +66,7 @@ struct BlobDirectory {
     /// Removes a blob that is damaged, and says so.
     func removeDamaged(_ digest: ImageDigest) -> ImageError {
         unlink(path(of: digest))
-        return ImageError(
-            .corrupt,
-            "blob \(digest) was damaged on this node's disk; it was removed and must be fetched "
-                + "again"
-        )
+        return .damaged(digest)
     }
 
     /// Makes a flushed file a blob; what was there under the same digest is replaced.
@@ -73,4 +79,42 @@ struct BlobDirectory {
 
     /// All blobs that are here.
     var all: [ImageDigest] { Files.names(in: path).compactMap { ImageDigest(hex: $0) } }
+
+    /// Visits the names in the folder without holding them all; a missing folder has none.
+    ///
+    /// - Throws: When the folder cannot be listed completely.
+    func forEachName(_ body: (String) -> Void) throws(ImageError) {
+        guard let handle = opendir(path) else {
+            if errno == ENOENT { return }
+            throw .system("list", path)
+        }
+        defer { closedir(handle) }
+        while true {
+            errno = 0
+            guard let entry = readdir(handle) else { break }
+            let name = withUnsafePointer(to: &entry.pointee.d_name) {
+                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
+            }
+            if name != ".", name != ".." { body(name) }
+        }
+        guard errno == 0 else { throw .system("list", path) }
+    }
+
+    /// Visits the blobs without holding them all.
+    func forEachBlob(_ body: (ImageDigest) -> Void) throws(ImageError) {
+        try forEachName { name in
+            if let digest = ImageDigest(hex: name) { body(digest) }
+        }
+    }
+}
+
+extension ImageError {
+    /// A blob did not match its digest, and was removed.
+    static func damaged(_ digest: ImageDigest) -> ImageError {
+        ImageError(
+            .corrupt,
+            "blob \(digest) was damaged on this node's disk; it was removed and must be fetched "
+                + "again"
+        )
+    }
 }

@@ -1,0 +1,13 @@
+import Model
+
+/// The first 64 bits of a digest, for tables that keep blobs from being removed.
+///
+/// Such tables have an entry for each blob, and a whole digest takes ten times the memory. Two blobs
+/// with the same key only keep each other for longer than needed.
+struct BlobKey: Hashable, Sendable {
+    private let value: UInt64
+
+    init(_ digest: BlobDigest) {
+        value = digest.bytes.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
+    }
+}

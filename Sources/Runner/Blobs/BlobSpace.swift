@@ -1,0 +1,119 @@
+import Foundation
+import Glibc
+import Model
+
+/// Decides whether a transfer may use more disk space, and when leftovers have to go.
+final class BlobSpace: @unchecked Sendable {
+    let budgetBytes: UInt64
+
+    private let directory: String
+    private let blobs: TreeBlobs
+    private let sweeper: BlobSweeper
+    private let limits: BlobStoreLimits
+    private let clock: @Sendable () -> Int64
+    private let startedAt: Int64
+    private let lock = NSLock()
+    /// When the latest run of uploads without a long pause began and ended; guarded by `lock`.
+    private var uploads: (first: Int64, last: Int64) = (0, 0)
+
+    /// `directory` is on the store's file system, and exists; a `nil` budget is a quarter of that.
+    init(
+        directory: String, budgetBytes: UInt64?, blobs: TreeBlobs, sweeper: BlobSweeper,
+        limits: BlobStoreLimits, clock: @escaping @Sendable () -> Int64
+    ) {
+        self.budgetBytes = budgetBytes ?? BlobSpace.usualBudgetBytes(in: directory)
+        self.directory = directory
+        self.blobs = blobs
+        self.sweeper = sweeper
+        self.limits = limits
+        self.clock = clock
+        startedAt = clock()
+    }
+
+    /// Notes that a client is uploading, so that its blobs do not count as leftovers.
+    func noteUpload() {
+        let now = clock()
+        lock.withLock {
+            if now - uploads.last > limits.uploadPauseMax.nanoseconds { uploads.first = now }
+            uploads.last = now
+        }
+    }
+
+    /// Makes room for a transferred blob; blocks.
+    ///
+    /// - Throws: `.noSpace`. The transfer ends with that, so all leftovers are removed, its own too.
+    func admit(_ diskBytes: UInt64) throws(BlobError) {
+        guard shortage(for: diskBytes) != nil else { return }
+        relieve()
+        guard let error = shortage(for: diskBytes) else { return }
+        sweeper.sweep(before: .max, findsOrphans: true)
+        throw error
+    }
+
+    /// Refuses a transferred tree that is larger than the whole budget.
+    func checkFits(treeDiskBytes: UInt64) throws(BlobError) {
+        guard treeDiskBytes > budgetBytes else { return }
+        throw BlobError(
+            .noSpace,
+            "the files need more than this node's limit of \(BlobSpace.text(budgetBytes)) for "
+                + "task files; send fewer files, or raise the daemon's --files-max")
+    }
+
+    /// Why the disk cannot take this much more without going below its reserve, if so.
+    func diskShortage(for diskBytes: UInt64) -> BlobError? {
+        guard let disk = DiskSpace(of: directory),
+            disk.isFull || disk.sizeBytes < limits.reserveBytes + diskBytes
+        else { return nil }
+        return BlobError(
+            .noSpace,
+            "this node's disk is full (\(BlobSpace.text(disk.sizeBytes)) free, and "
+                + "\(BlobSpace.text(limits.reserveBytes)) must stay free for its database); free "
+                + "up space in \(directory), or send fewer files")
+    }
+
+    /// Removes what interrupted transfers have left, sparing the uploads under way; blocks.
+    func relieve() {
+        let now = clock()
+        let (first, last) = lock.withLock { uploads }
+        let isUploading = now - last <= limits.uploadPauseMax.nanoseconds
+        let time = isUploading ? max(first, now - limits.busyLeftoverTime.nanoseconds) : now
+        sweeper.sweep(before: time, findsOrphans: true)
+    }
+
+    /// Removes old leftovers, and newer ones too if space is short; blocks.
+    func sweep() {
+        guard diskShortage(for: 0) == nil, heldBytes <= overdraftBytes else { return relieve() }
+        let time = clock() - limits.leftoverTime.nanoseconds
+        sweeper.sweep(before: time, findsOrphans: time >= startedAt)
+    }
+
+    private var heldBytes: UInt64 {
+        let (durableBytes, stagedBytes) = blobs.usage
+        return durableBytes + stagedBytes
+    }
+
+    private var overdraftBytes: UInt64 {
+        let (bytes, overflows) = budgetBytes.multipliedReportingOverflow(by: limits.overdraftFactor)
+        return overflows ? .max : bytes
+    }
+
+    private func shortage(for diskBytes: UInt64) -> BlobError? {
+        guard heldBytes + diskBytes > overdraftBytes else { return diskShortage(for: diskBytes) }
+        return BlobError(
+            .noSpace,
+            "task files take \(BlobSpace.text(heldBytes)) on this node, far more than its limit "
+                + "of \(BlobSpace.text(budgetBytes)); send fewer files, wait for tasks to end, or "
+                + "raise the daemon's --files-max")
+    }
+
+    private static func usualBudgetBytes(in directory: String) -> UInt64 {
+        var status = statvfs()
+        // Some file systems state no size; only the disk's reserve applies there.
+        guard statvfs(directory, &status) == 0, status.f_blocks > 0 else { return .max / 4 }
+        return UInt64(status.f_blocks) / 4 * UInt64(status.f_frsize)
+    }
+
+    private static func text(_ bytes: UInt64) -> String {
+        bytes >= 10 << 30 ? "\(bytes >> 30) GiB" : "\(bytes >> 20) MiB"
+    }
+}

@@ -1,0 +1,256 @@
+import FileTrees
+import Foundation
+import Glibc
+package import Model
+
+/// One node's content-addressed blobs: those of images, and those of inputs, outputs and logs.
+///
+/// ```
+/// blobs/sha256/…          blobs of file trees, synced before they got their names
+/// blobs/incoming/…        blobs that wait for a commit
+/// blobs/trees/…           one empty file for each stored tree
+/// images/blobs/sha256/…   blobs of images
+/// ```
+///
+/// Images and trees have a folder each because they have a budget each and are removed by different
+/// rules: `ImageStore` manages the first, and the core decides which trees stay. Folders are made at
+/// the first write. Whatever blocks runs on the store's own threads, unless a method says that it blocks.
+package final class BlobStore: @unchecked Sendable {
+    let images: BlobDirectory
+    let trees: TreeBlobs
+    let catalog: TreeCatalog
+    let sweeper: BlobSweeper
+    let space: BlobSpace
+    /// The time in nanoseconds since 1970, as on files.
+    let clock: @Sendable () -> Int64
+
+    private let directory: String
+    private let transfers = BlockingQueue(width: BlobStore.transfersMax)
+    /// Apart from `transfers`, so that reads do not wait for syncs.
+    private let commits = BlockingQueue(width: BlobStore.commitsMax)
+    /// Held while the store is loaded or its folders are made.
+    private let setup = NSLock()
+    private var isLoaded = false
+    private var hasFolders = false
+
+    /// How many blobs are read or written at a time.
+    static let transfersMax = 8
+    /// How many trees are committed at a time; the file system merges concurrent syncs.
+    static let commitsMax = 16
+
+    /// Opens the store of a data directory, without reading it yet.
+    ///
+    /// - Parameters:
+    ///   - dataDirectory: It must exist; one process at a time.
+    ///   - budgetBytes: How much file trees may take; `nil` for a quarter of the file system.
+    package convenience init(dataDirectory: String, budgetBytes: UInt64? = nil) {
+        self.init(
+            dataDirectory: dataDirectory, imageDirectory: "\(dataDirectory)/images",
+            budgetBytes: budgetBytes)
+    }
+
+    init(
+        dataDirectory: String, imageDirectory: String, budgetBytes: UInt64? = nil,
+        limits: BlobStoreLimits = BlobStoreLimits(),
+        clock: @escaping @Sendable () -> Int64 = ImageStore.realTime
+    ) {
+        directory = "\(dataDirectory)/blobs"
+        images = BlobDirectory(path: "\(imageDirectory)/blobs/sha256")
+        trees = TreeBlobs(directory: directory, leasesMax: limits.leasesMax)
+        catalog = TreeCatalog(directory: "\(directory)/trees")
+        sweeper = BlobSweeper(blobs: trees, catalog: catalog)
+        space = BlobSpace(
+            directory: dataDirectory, budgetBytes: budgetBytes, blobs: trees, sweeper: sweeper,
+            limits: limits, clock: clock)
+        self.clock = clock
+    }
+
+    /// How much file trees may take, in bytes.
+    package var budgetBytes: UInt64 { space.budgetBytes }
+
+    // MARK: Events and upkeep
+
+    /// Reports the inventory, the usage, and from then on every change.
+    ///
+    /// The handler is called on any thread, one call at a time, and must not use the store.
+    ///
+    /// - Throws: When the store cannot be listed; nothing is reported then.
+    package func observe(
+        _ handler: @escaping @Sendable (BlobStoreEvent) -> Void
+    ) async throws(BlobError) {
+        try await perform { [self] () throws(BlobError) in
+            try load()
+            catalog.observe(handler)
+            sweeper.queue.add { [sweeper] in sweeper.reportUsage(always: true) }
+        }
+    }
+
+    /// Reports nothing more.
+    package func stopObserving() async {
+        await transfers.run { [catalog] in catalog.stopObserving() }
+    }
+
+    /// Removes the trees that were not committed again since, and then reports the usage.
+    package func drop(_ records: [TreeRecord]) { sweeper.drop(records) }
+
+    /// Removes the leftovers of interrupted transfers; to be called every minute or so.
+    package func sweep() async {
+        await commits.run { [self] in
+            if (try? load()) != nil { space.sweep() }
+        }
+    }
+
+    // MARK: Uploads
+
+    /// Those of the blobs that are not here; the others are kept for a while.
+    package func missing(_ digests: [BlobDigest]) async -> [BlobDigest] {
+        await transfers.run { [self] in
+            guard (try? load()) != nil else { return digests }
+            space.noteUpload()
+            let now = clock()
+            return digests.filter { !trees.lease($0, at: now) }
+        }
+    }
+
+    /// Verifies a blob, and keeps it for a while for a tree that is to be committed.
+    ///
+    /// - Throws: `.corrupt` when the bytes do not match the digest, `.tooLarge`, `.noSpace`.
+    package func put(_ bytes: [UInt8], as digest: BlobDigest) async throws(BlobError) {
+        try await perform { [self] () throws(BlobError) in
+            try BlobStore.checkSize(UInt64(bytes.count), of: digest)
+            try load()
+            space.noteUpload()
+            if trees.locate(digest) != nil, BlobDigest(hashing: bytes) == digest,
+                trees.lease(digest, at: clock())
+            {
+                return
+            }
+            try space.admit(BlobDirectory.diskBytes(for: UInt64(bytes.count)))
+            let blob = try IncomingBlob(digest, in: self, verifies: true)
+            try blob.append(bytes)
+            try blob.finish()
+        }
+    }
+
+    /// Stores a tree whose blobs were transferred; see `TreeWriter.commit`.
+    package func commit(_ tree: FileTree) async throws(BlobError) {
+        try await commit(tree, of: writer(for: .transfer))
+    }
+
+    /// Commits a writer's tree on one of the store's threads.
+    package func commit(_ tree: FileTree, of writer: TreeWriter) async throws(BlobError) {
+        try await commits.run { Result { () throws(BlobError) in try writer.commit(tree) } }.get()
+    }
+
+    /// Begins a tree.
+    package func writer(for purpose: TreeWriter.Purpose) -> TreeWriter {
+        TreeWriter(store: self, purpose: purpose)
+    }
+
+    /// Refuses bytes that would take the disk below its reserve.
+    package func checkDisk(hasRoomFor sizeBytes: UInt64) async throws(BlobError) {
+        try await perform { [self] () throws(BlobError) in
+            guard space.diskShortage(for: sizeBytes) != nil else { return }
+            try load()
+            space.relieve()
+            if let error = space.diskShortage(for: sizeBytes) { throw error }
+        }
+    }
+
+    // MARK: Reading
+
+    /// Whether a tree is stored here.
+    package func has(tree: BlobDigest) async -> Bool {
+        await transfers.run { [self] in (try? load()) != nil && catalog[tree] != nil }
+    }
+
+    /// Reads and verifies one blob of a stored tree; see `TreeReader.blob`.
+    package func get(_ digest: BlobDigest, of tree: BlobDigest) async throws(BlobError) -> [UInt8] {
+        try await perform { [self] () throws(BlobError) in try reader(of: tree).blob(digest) }
+    }
+
+    /// Begins to read a tree; blocks.
+    ///
+    /// - Throws: `.notFound` when it is not stored here.
+    package func reader(of tree: BlobDigest) throws(BlobError) -> TreeReader {
+        try load()
+        guard catalog.hold(tree) else { throw BlobStore.absent(tree) }
+        return TreeReader(holding: tree, in: self)
+    }
+
+    /// Opens a blob of a stored tree for a peer, which verifies it; blocks.
+    package func open(_ digest: BlobDigest, ofTree tree: BlobDigest) throws(BlobError) -> BlobFile {
+        try load()
+        guard catalog[tree] != nil else { throw BlobStore.absent(tree) }
+        do {
+            return try BlobFile(digest, in: trees.durable)
+        } catch {
+            check(tree, after: error)
+            throw error
+        }
+    }
+
+    /// Opens a blob of an image for a peer, which verifies it; blocks.
+    package func open(imageBlob digest: BlobDigest) throws(BlobError) -> BlobFile {
+        try BlobFile(digest, in: images)
+    }
+
+    /// Runs a short operation that blocks on one of the store's threads.
+    package func perform<Value: Sendable>(
+        _ body: @escaping @Sendable () throws(BlobError) -> Value
+    ) async throws(BlobError) -> Value {
+        try await transfers.run { Result { () throws(BlobError) in try body() } }.get()
+    }
+
+    // MARK: For readers and writers
+
+    /// Reads what an earlier run has left, once; blocks.
+    func load() throws(BlobError) {
+        setup.lock()
+        defer { setup.unlock() }
+        guard !isLoaded else { return }
+        try catalog.load()
+        try trees.recover()
+        isLoaded = true
+        sweeper.queue.add { [trees] in trees.measure() }
+    }
+
+    /// Makes the folders, once; blocks.
+    func prepareForWriting() throws(BlobError) {
+        setup.lock()
+        defer { setup.unlock() }
+        guard !hasFolders else { return }
+        do {
+            for folder in [trees.durable, trees.staged, catalog.directory] {
+                try Files.makeDirectory(folder.path)
+            }
+        } catch { throw BlobError(error) }
+        try Tree.sync(directory: directory)
+        try Tree.sync(directory: "\(directory)/..")
+        hasFolders = true
+    }
+
+    /// Reports a tree as lost if a failed read means that it is not whole; blocks.
+    ///
+    /// Other trees may share the blob, so they are all checked in the background.
+    func check(_ tree: BlobDigest, after error: BlobError) {
+        guard error.isDamage else { return }
+        if let record = catalog[tree], (try? sweeper.inspect(tree))?.isWhole == false {
+            _ = catalog.remove([record], areLost: true)
+            sweeper.recountSoon()
+        } else if error.code == .corrupt {
+            sweeper.recountSoon()
+        }
+    }
+
+    static func checkSize(_ sizeBytes: UInt64, of digest: BlobDigest) throws(BlobError) {
+        guard sizeBytes > UInt64(TreeLimits.blobSizeBytesMax) else { return }
+        throw BlobError(
+            .tooLarge,
+            "blob \(digest) has \(sizeBytes) bytes; the limit is \(TreeLimits.blobSizeBytesMax)")
+    }
+
+    private static func absent(_ tree: BlobDigest) -> BlobError {
+        BlobError(.notFound, "tree \(tree) is not on this node")
+    }
+}

@@ -1,0 +1,21 @@
+/// The bounds and waiting times of a blob store.
+struct BlobStoreLimits: Sendable {
+    /// How long the blobs of an interrupted transfer stay, and those that were reported as present.
+    var leftoverTime: Duration = .seconds(3_600)
+    /// After this pause, uploads count as interrupted: their blobs go first when space is needed.
+    var uploadPauseMax: Duration = .seconds(30)
+    /// How long blobs are spared when space is needed and uploads never pause.
+    var busyLeftoverTime: Duration = .seconds(900)
+    /// The most blobs that are protected because they were reported as present.
+    ///
+    /// Further ones may be swept; the commit then says so, and the client sends them.
+    var leasesMax = 1 << 19
+    /// The free space that transfers leave on the disk.
+    ///
+    /// It is more than a node needs to accept tasks, so that an upload cannot stop those.
+    var reserveBytes = DiskSpace.sizeBytesMin + (8 << 20)
+    /// How many times its budget the store may hold before it refuses transfers.
+    ///
+    /// A full store must take a tree as large as its budget: the core drops others only afterwards.
+    var overdraftFactor: UInt64 = 2
+}

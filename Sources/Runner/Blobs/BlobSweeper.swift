@@ -1,0 +1,199 @@
+import Foundation
+import Model
+
+/// Removes the blobs that no tree names, and reports how much space the others take.
+///
+/// It counts the trees that name each blob. The counts are built from all manifests when they are
+/// first needed; after that, a drop reads only the dropped tree's manifest. A commit keeps its blobs
+/// pinned until they are counted here.
+///
+/// The methods return at once unless they say otherwise. Their work runs in order on one thread.
+final class BlobSweeper: @unchecked Sendable {
+    let queue = BlockingQueue(width: 1)
+
+    private let blobs: TreeBlobs
+    private let catalog: TreeCatalog
+    private let lock = NSLock()
+    /// Drops that wait for the thread, so that one sync serves them all; guarded by `lock`.
+    private var pendingDrops: [TreeRecord] = []
+    /// Whether a recount waits for the thread; guarded by `lock`.
+    private var isRecountPending = false
+
+    /// How many of the `counted` trees name each blob; `nil` when they must be counted first.
+    private var references: [BlobKey: UInt32]?
+    private var counted: Set<BlobDigest> = []
+    /// Blobs that no tree names, but that were pinned or leased when they were to be removed.
+    private var spared: [BlobKey: (digest: BlobDigest, diskBytes: UInt64)] = [:]
+    private var sparedBytes: UInt64 = 0
+    private var reportedBytes: UInt64?
+
+    init(blobs: TreeBlobs, catalog: TreeCatalog) {
+        self.blobs = blobs
+        self.catalog = catalog
+    }
+
+    // MARK: Events
+
+    /// A tree was committed; takes over the pins on its blobs.
+    func committed(_ tree: BlobDigest, pinning keys: Set<BlobKey>) {
+        queue.add { [self] in
+            if references != nil { count(tree, keys) }
+            blobs.unpin(keys)
+            // The core may have dropped it before it was counted.
+            if !catalog.isNeeded(tree) { release([tree]) }
+            reportUsage()
+        }
+    }
+
+    /// A writer has ended without a commit; `discards` removes its staged blobs at once.
+    func abandoned(_ keys: Set<BlobKey>, discards: Bool) {
+        queue.add { [self] in
+            blobs.unpin(keys)
+            if discards { blobs.removeStaged { digest, _ in keys.contains(BlobKey(digest)) } }
+        }
+    }
+
+    /// Removes the trees whose serial has not changed, and reports the usage afterwards.
+    func drop(_ trees: [TreeRecord]) {
+        lock.withLock { pendingDrops += trees }
+        queue.add { [self] in
+            let batch = lock.withLock { () -> [TreeRecord] in
+                defer { pendingDrops = [] }
+                return pendingDrops
+            }
+            release(catalog.remove(batch, areLost: false))
+            reportUsage(always: true)
+        }
+    }
+
+    /// A reader has ended.
+    func endHold(on tree: BlobDigest) {
+        queue.add { [self] in
+            guard catalog.release(tree) else { return }
+            release([tree])
+            reportUsage()
+        }
+    }
+
+    /// Checks all trees and counts again: after damage, or a commit that failed halfway.
+    func recountSoon() {
+        let wasPending = lock.withLock { () -> Bool in
+            defer { isRecountPending = true }
+            return isRecountPending
+        }
+        guard !wasPending else { return }
+        queue.add { [self] in
+            lock.withLock { isRecountPending = false }
+            recount()
+            reportUsage()
+        }
+    }
+
+    /// Removes the leftovers that were last used before a time; blocks until they are gone.
+    ///
+    /// - Parameters:
+    ///   - time: In nanoseconds since 1970.
+    ///   - findsOrphans: Whether to look for blobs that an earlier run left without a tree.
+    func sweep(before time: Int64, findsOrphans: Bool) {
+        let done = DispatchSemaphore(value: 0)
+        queue.add { [self] in
+            blobs.endLeases(before: time)
+            blobs.removeStaged { _, lastUse in lastUse < time }
+            if references == nil, findsOrphans { recount() }
+            for blob in spared.values where references != nil { remove(blob.digest) }
+            reportUsage()
+            done.signal()
+        }
+        done.wait()
+    }
+
+    /// Reports the space of the stored trees; only on `queue`.
+    ///
+    /// Spared blobs are left out: dropping more trees would not free them.
+    func reportUsage(always: Bool = false) {
+        let durableBytes = blobs.usage.durableBytes
+        let usedBytes = durableBytes - min(durableBytes, sparedBytes)
+        guard always || usedBytes != reportedBytes else { return }
+        reportedBytes = usedBytes
+        catalog.report(usedBytes: usedBytes)
+    }
+
+    // MARK: Counting
+
+    private func count(_ tree: BlobDigest, _ keys: Set<BlobKey>) {
+        guard counted.insert(tree).inserted else { return }
+        for key in keys {
+            references?[key, default: 0] += 1
+            sparedBytes -= spared.removeValue(forKey: key)?.diskBytes ?? 0
+        }
+    }
+
+    /// Removes the blobs that only these trees named.
+    private func release(_ trees: [BlobDigest]) {
+        guard !trees.isEmpty else { return }
+        // A record must not come back after a power cut when its blobs are gone.
+        guard references != nil, (try? catalog.directory.sync()) != nil else { return recount() }
+        for tree in trees where !catalog.isNeeded(tree) && counted.remove(tree) != nil {
+            var seen: Set<BlobKey> = []
+            var unnamed: [BlobDigest] = []
+            do {
+                try TreeBlobSource(blobs: blobs).forEachBlob(of: tree) { digest in
+                    let key = BlobKey(digest)
+                    guard seen.insert(key).inserted, let count = references?[key] else { return }
+                    references?[key] = count > 1 ? count - 1 : nil
+                    if count == 1 { unnamed.append(digest) }
+                }
+            } catch {
+                return recount()
+            }
+            for digest in unnamed { remove(digest) }
+        }
+    }
+
+    /// Reads all manifests, reports the damaged trees as lost, and removes the blobs that none names.
+    ///
+    /// If anything is unreadable for another reason, no blob is removed and the next sweep tries again.
+    private func recount() {
+        (references, counted, spared, sparedBytes) = ([:], [], [:], 0)
+        var lost: [TreeRecord] = []
+        do throws(BlobError) {
+            for tree in catalog.needed {
+                let record = catalog[tree]
+                let (keys, isWhole) = try inspect(tree)
+                if isWhole { count(tree, keys) } else if let record { lost.append(record) }
+            }
+            _ = catalog.remove(lost, areLost: true)
+            if Files.exists(catalog.directory.path) { try catalog.directory.sync() }
+            try blobs.durable.forEachBlob { digest in
+                if references?[BlobKey(digest)] == nil { remove(digest) }
+            }
+        } catch {
+            (references, counted) = (nil, [])
+        }
+    }
+
+    /// The blobs of a tree, and whether they are all on disk.
+    func inspect(_ tree: BlobDigest) throws(BlobError) -> (keys: Set<BlobKey>, isWhole: Bool) {
+        var keys: Set<BlobKey> = []
+        do {
+            try TreeBlobSource(blobs: blobs).forEachBlob(of: tree) { digest in
+                keys.insert(BlobKey(digest))
+                _ = try BlobFile(digest, in: blobs.durable)
+            }
+        } catch {
+            guard error.isDamage else { throw error }
+            return (keys, false)
+        }
+        return (keys, true)
+    }
+
+    private func remove(_ digest: BlobDigest) {
+        let key = BlobKey(digest)
+        sparedBytes -= spared.removeValue(forKey: key)?.diskBytes ?? 0
+        guard !blobs.removeUnlessProtected(digest),
+            let diskBytes = blobs.durable.diskBytes(of: digest)
+        else { return }
+        spared[key] = (digest, diskBytes)
+        sparedBytes += diskBytes
+    }
+}

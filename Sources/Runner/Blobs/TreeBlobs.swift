@@ -1,0 +1,238 @@
+import FileTrees
+import Foundation
+import Glibc
+import Model
+
+/// The blobs of file trees on disk, and what protects each of them from removal.
+///
+/// A blob is first staged: written to `incoming/` and verified, but not synced. A commit syncs it and
+/// moves it to `sha256/`, so a file there has the right content after a power cut. Staged files of an
+/// earlier run are hashed again before they are trusted. All methods block.
+final class TreeBlobs: @unchecked Sendable {
+    let durable: BlobDirectory
+    let staged: BlobDirectory
+
+    /// Guards the state below, and makes each check of it atomic with the rename or unlink it allows.
+    private let lock = NSLock()
+    private var pins: [BlobKey: Int] = [:]
+    /// When each blob was last reported as present, in nanoseconds since 1970.
+    private var leases: [BlobKey: Int64] = [:]
+    private var unverified: Set<BlobDigest> = []
+    private var durableBytes: UInt64 = 0
+    private var stagedBytes: UInt64 = 0
+    /// The blobs that became durable before `measure` ended, and are counted already.
+    private var countedEarly: Set<BlobDigest>? = []
+    private let leasesMax: Int
+
+    init(directory: String, leasesMax: Int) {
+        durable = BlobDirectory(path: "\(directory)/sha256")
+        staged = BlobDirectory(path: "\(directory)/incoming")
+        self.leasesMax = leasesMax
+    }
+
+    // MARK: Start
+
+    /// Takes over the staged blobs of an earlier run, and removes its half-written files.
+    func recover() throws(BlobError) {
+        lock.lock()
+        defer { lock.unlock() }
+        (unverified, stagedBytes) = ([], 0)
+        try staged.forEachName { name in
+            guard let digest = BlobDigest(hex: name), durable.sizeBytes(of: digest) == nil else {
+                unlink("\(staged.path)/\(name)")
+                return
+            }
+            unverified.insert(digest)
+            stagedBytes += staged.diskBytes(of: digest) ?? 0
+        }
+    }
+
+    /// Adds up the durable blobs, once; writers may go on meanwhile.
+    func measure() {
+        try? durable.forEachBlob { digest in
+            lock.withLock {
+                guard countedEarly?.contains(digest) == false else { return }
+                durableBytes += durable.diskBytes(of: digest) ?? 0
+            }
+        }
+        lock.withLock { countedEarly = nil }
+    }
+
+    // MARK: Protection
+
+    /// Keeps a blob from being swept until it is unpinned as often.
+    func pin(_ key: BlobKey) { lock.withLock { pins[key, default: 0] += 1 } }
+
+    func unpin(_ keys: Set<BlobKey>) {
+        lock.withLock {
+            for key in keys { pins[key] = pins[key].flatMap { $0 > 1 ? $0 - 1 : nil } }
+        }
+    }
+
+    /// Whether a blob is here; if so, it is kept for a while.
+    func lease(_ digest: BlobDigest, at now: Int64) -> Bool {
+        let key = BlobKey(digest)
+        pin(key)
+        defer { unpin([key]) }
+        guard let place = locate(digest) else { return false }
+        if place.isStaged { TreeBlobs.touch(staged.path(of: digest), at: now) }
+        lock.withLock {
+            if leases.count < leasesMax || leases[key] != nil { leases[key] = now }
+        }
+        return true
+    }
+
+    /// Ends the leases that were taken before a time.
+    func endLeases(before time: Int64) {
+        lock.withLock { leases = leases.filter { $0.value >= time } }
+    }
+
+    // MARK: Reading
+
+    /// The disk space of durable blobs and of staged ones.
+    var usage: (durableBytes: UInt64, stagedBytes: UInt64) {
+        lock.withLock { (durableBytes, stagedBytes) }
+    }
+
+    /// Where a blob is, and its disk space; `nil` when it is not here.
+    func locate(_ digest: BlobDigest) -> (isStaged: Bool, diskBytes: UInt64)? {
+        if lock.withLock({ unverified.contains(digest) }) {
+            guard (try? read(digest)) != nil else { return nil }
+            lock.withLock { _ = unverified.remove(digest) }
+        }
+        // Blobs only move from staged to durable, so this order cannot miss one.
+        if let diskBytes = staged.diskBytes(of: digest) { return (true, diskBytes) }
+        return durable.diskBytes(of: digest).map { (false, $0) }
+    }
+
+    /// Reads and verifies a blob, staged or durable.
+    ///
+    /// - Throws: `.notFound`, or `.corrupt` when it was damaged; it is removed then.
+    func read(_ digest: BlobDigest) throws(BlobError) -> [UInt8] {
+        let file: BlobFile
+        do {
+            file = try BlobFile(digest, in: staged)
+        } catch {
+            guard error.code == .notFound else { throw error }
+            file = try BlobFile(digest, in: durable)
+        }
+        do {
+            let bytes = try file.read(from: 0, count: TreeLimits.blobSizeBytesMax + 1)
+            if BlobDigest(hashing: bytes) == digest { return bytes }
+        } catch {
+            guard error.code == .corrupt else { throw error }
+        }
+        lock.withLock {
+            unlinkStaged(digest)
+            unlinkDurable(digest)
+        }
+        throw .damaged(digest)
+    }
+
+    // MARK: Writing
+
+    /// Makes a verified file a staged blob, unless the blob is here.
+    func stage(_ file: String, as digest: BlobDigest, at now: Int64) throws(BlobError) {
+        TreeBlobs.touch(file, at: now)
+        lock.lock()
+        defer { lock.unlock() }
+        guard durable.sizeBytes(of: digest) == nil else { return }
+        // A commit may have synced the file that is there, and is about to move it.
+        guard staged.sizeBytes(of: digest) == nil else { return }
+        try staged.adopt(file, as: digest)
+        unverified.remove(digest)
+        stagedBytes += staged.diskBytes(of: digest) ?? 0
+    }
+
+    /// Syncs a pinned blob and moves it among the durable ones; the caller then syncs that folder.
+    func makeDurable(_ digest: BlobDigest) throws(BlobError) {
+        guard durable.sizeBytes(of: digest) == nil else { return }
+        do {
+            try BlobFile(digest, in: staged).sync()
+        } catch {
+            // Another commit has moved it meanwhile.
+            if durable.sizeBytes(of: digest) != nil { return }
+            // After a failed sync the kernel may have dropped the content, and would not say so again.
+            lock.withLock { unlinkStaged(digest) }
+            throw error
+        }
+        lock.lock()
+        defer { lock.unlock() }
+        guard durable.sizeBytes(of: digest) == nil else { return }
+        try durable.adopt(staged.path(of: digest), as: digest)
+        let diskBytes = durable.diskBytes(of: digest) ?? 0
+        stagedBytes -= min(stagedBytes, diskBytes)
+        durableBytes += diskBytes
+        countedEarly?.insert(digest)
+    }
+
+    // MARK: Removal
+
+    /// Removes a durable blob unless it is pinned or leased; returns whether it is gone.
+    func removeUnlessProtected(_ digest: BlobDigest) -> Bool {
+        lock.withLock {
+            guard !isProtected(digest) else { return false }
+            unlinkDurable(digest)
+            return true
+        }
+    }
+
+    /// Removes the staged blobs that a condition selects, unless they are pinned or leased.
+    ///
+    /// The condition is given the time of a blob's last use, in nanoseconds since 1970.
+    func removeStaged(where isLeftover: (BlobDigest, Int64) -> Bool) {
+        guard usage.stagedBytes > 0 else { return }
+        try? staged.forEachBlob { digest in
+            lock.withLock {
+                var status = stat()
+                guard !isProtected(digest), lstat(staged.path(of: digest), &status) == 0 else {
+                    return
+                }
+                let (seconds, rest) = (status.st_mtim.tv_sec, status.st_mtim.tv_nsec)
+                let lastUse = Int64(seconds) &* 1_000_000_000 &+ Int64(rest)
+                if isLeftover(digest, lastUse) { unlinkStaged(digest) }
+            }
+        }
+    }
+
+    private func isProtected(_ digest: BlobDigest) -> Bool {
+        pins[BlobKey(digest)] != nil || leases[BlobKey(digest)] != nil
+    }
+
+    private func unlinkStaged(_ digest: BlobDigest) {
+        guard let diskBytes = staged.diskBytes(of: digest), unlink(staged.path(of: digest)) == 0
+        else { return }
+        unverified.remove(digest)
+        stagedBytes -= min(stagedBytes, diskBytes)
+    }
+
+    private func unlinkDurable(_ digest: BlobDigest) {
+        guard let diskBytes = durable.diskBytes(of: digest), unlink(durable.path(of: digest)) == 0
+        else { return }
+        durableBytes -= min(durableBytes, diskBytes)
+    }
+
+    private static func touch(_ path: String, at now: Int64) {
+        let time = timespec(tv_sec: Int(now / 1_000_000_000), tv_nsec: Int(now % 1_000_000_000))
+        utimensat(AT_FDCWD, path, [time, time], 0)
+    }
+}
+
+/// Lets the manifest code read from a store's files.
+struct TreeBlobSource: BlobSource {
+    let blobs: TreeBlobs
+
+    var isTrusted: Bool { true }
+
+    func blob(_ digest: BlobDigest) throws -> [UInt8] { try blobs.read(digest) }
+
+    /// Visits the root, the pages and the data blobs of a tree; a blob may be visited repeatedly.
+    func forEachBlob(of tree: BlobDigest, _ body: (BlobDigest) throws -> Void) throws(BlobError) {
+        try BlobError.readingManifest {
+            try body(tree)
+            let manifest = try TreeManifest(root: tree, from: self)
+            for page in manifest.pages { try body(page) }
+            try manifest.forEachDataBlob(from: self, body)
+        }
+    }
+}

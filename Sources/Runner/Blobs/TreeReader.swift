@@ -1,0 +1,31 @@
+import FileTrees
+package import Model
+
+/// Reads a stored tree, and keeps its blobs on disk for as long as it exists.
+package final class TreeReader: BlobSource, Sendable {
+    private let tree: BlobDigest
+    private let store: BlobStore
+
+    /// Takes over a hold on the tree.
+    init(holding tree: BlobDigest, in store: BlobStore) {
+        self.tree = tree
+        self.store = store
+    }
+
+    deinit { store.sweeper.endHold(on: tree) }
+
+    /// Each blob is verified here, so that damage is reported to the cluster.
+    package var isTrusted: Bool { true }
+
+    /// Reads and verifies a blob; blocks.
+    ///
+    /// - Throws: `.notFound` or `.corrupt`; if the tree needs the blob, the tree is reported as lost.
+    package func blob(_ digest: BlobDigest) throws(BlobError) -> [UInt8] {
+        do {
+            return try store.trees.read(digest)
+        } catch {
+            store.check(tree, after: error)
+            throw error
+        }
+    }
+}

@@ -1,0 +1,202 @@
+package import FileTrees
+import Foundation
+package import Model
+
+/// Collects the blobs of one tree, and commits it.
+///
+/// The blobs that it has written or found stay on disk for as long as it exists. The methods block.
+package final class TreeWriter: BlobSink, @unchecked Sendable {
+    /// Where a tree comes from.
+    package enum Purpose: Sendable {
+        /// From a task on this node. It has no other copy, so only a full disk refuses it.
+        case outputs
+        /// From a client or a peer. It is verified, and subject to the budget and the disk's reserve.
+        case transfer
+    }
+
+    private let store: BlobStore
+    private let purpose: Purpose
+    private let lock = NSLock()
+    /// Guarded by `lock`, like the rest.
+    private var pinned: Set<BlobKey> = []
+    private var writtenBytes: UInt64 = 0
+    /// Whether there was no room for the tree, so that its blobs are not worth keeping.
+    private var isRefused = false
+
+    init(store: BlobStore, purpose: Purpose) {
+        self.store = store
+        self.purpose = purpose
+    }
+
+    deinit {
+        guard !pinned.isEmpty else { return }
+        store.sweeper.abandoned(pinned, discards: purpose == .outputs || isRefused)
+    }
+
+    // MARK: Blobs
+
+    /// Whether a blob is here already.
+    package func contains(_ digest: BlobDigest) throws(BlobError) -> Bool {
+        try store.load()
+        pin(digest)
+        return store.trees.locate(digest) != nil
+    }
+
+    /// Writes a blob, unless it is here.
+    ///
+    /// - Throws: `.corrupt` when it does not match the digest, `.tooLarge`, `.noSpace`.
+    package func put(_ bytes: [UInt8], as digest: BlobDigest) throws(BlobError) {
+        guard try !contains(digest) else { return }
+        do {
+            try write(bytes, as: digest)
+        } catch {
+            guard purpose == .outputs, error.code == .noSpace else { throw error }
+            store.space.relieve()
+            try write(bytes, as: digest)
+        }
+    }
+
+    /// Begins a blob that arrives in pieces.
+    ///
+    /// - Throws: `.tooLarge`, `.noSpace`.
+    package func begin(_ digest: BlobDigest, sizeBytes: UInt64) throws(BlobError) -> IncomingBlob {
+        try BlobStore.checkSize(sizeBytes, of: digest)
+        try store.load()
+        pin(digest)
+        if purpose == .transfer {
+            let diskBytes = BlobDirectory.diskBytes(for: sizeBytes)
+            let totalBytes = lock.withLock { () -> UInt64 in
+                writtenBytes += diskBytes
+                return writtenBytes
+            }
+            try noteRefusal { () throws(BlobError) in
+                try store.space.checkFits(treeDiskBytes: totalBytes)
+                try store.space.admit(diskBytes)
+            }
+        }
+        return try IncomingBlob(digest, in: store, verifies: purpose == .transfer)
+    }
+
+    /// The manifest at a root that is here.
+    package func manifest(_ root: BlobDigest) throws(BlobError) -> TreeManifest {
+        try BlobError.readingManifest { try TreeManifest(rootBlob: read(root)) }
+    }
+
+    /// The data blobs that a page names and that are not here.
+    package func missingBlobs(inPage page: BlobDigest) throws(BlobError) -> [BlobDigest] {
+        try BlobError.readingManifest {
+            try TreeManifest.dataBlobs(inPage: read(page)).filter { try !contains($0) }
+        }
+    }
+
+    // MARK: Commit
+
+    /// Checks that a tree is whole and as described, syncs it, and records it.
+    ///
+    /// The store has reported it as `stored` when this returns.
+    ///
+    /// - Throws: `.incomplete` when blobs are missing, `.malformed`, `.tooLarge`, `.noSpace`; the tree
+    ///   is not recorded then.
+    package func commit(_ tree: FileTree) throws(BlobError) {
+        try store.load()
+        let (keys, diskBytes, hasStagedBlobs) = try survey(tree)
+        if hasStagedBlobs || !store.catalog.renew(tree.digest) {
+            if purpose == .transfer {
+                try noteRefusal { () throws(BlobError) in
+                    try store.space.checkFits(treeDiskBytes: diskBytes)
+                }
+            }
+            try record(tree.digest, diskBytes: diskBytes)
+        }
+        let handedOver = lock.withLock { () -> Set<BlobKey> in
+            // A second commit of this writer pins its blobs again.
+            defer { pinned.subtract(keys) }
+            return pinned.intersection(keys)
+        }
+        store.sweeper.committed(tree.digest, pinning: handedOver)
+    }
+
+    /// Pins a tree's blobs, and checks that they are all here and that the manifest is sound.
+    private func survey(
+        _ tree: FileTree
+    ) throws(BlobError) -> (keys: Set<BlobKey>, diskBytes: UInt64, hasStagedBlobs: Bool) {
+        var keys: Set<BlobKey> = []
+        var diskBytes: UInt64 = 0
+        var hasStagedBlobs = false
+        let source = TreeBlobSource(blobs: store.trees)
+        do throws(BlobError) {
+            try source.forEachBlob(of: tree.digest) { digest in
+                pin(digest)
+                guard let place = store.trees.locate(digest) else {
+                    throw BlobError(.notFound, "blob \(digest) is not on this node")
+                }
+                if keys.insert(BlobKey(digest)).inserted { diskBytes += place.diskBytes }
+                hasStagedBlobs = hasStagedBlobs || place.isStaged
+            }
+            let manifest = try manifest(tree.digest)
+            try TreeWriter.check(manifest.tree, isAsDescribed: tree)
+            try BlobError.readingManifest { try manifest.validate(from: source) }
+        } catch {
+            guard error.code == .notFound || error.code == .corrupt else { throw error }
+            store.check(tree.digest, after: error)
+            throw BlobError(
+                .incomplete, "tree \(tree.digest) is incomplete: \(error); send the files again")
+        }
+        return (keys, diskBytes, hasStagedBlobs)
+    }
+
+    private static func check(_ actual: FileTree, isAsDescribed tree: FileTree) throws(BlobError) {
+        guard actual != tree else { return }
+        throw BlobError(
+            .malformed,
+            "tree \(tree.digest) has \(actual.entryCount) entries and \(actual.sizeBytes) bytes, "
+                + "not \(tree.entryCount) and \(tree.sizeBytes) as stated")
+    }
+
+    /// Syncs content, then names, then the record: each is on disk before anything relies on it.
+    private func record(_ tree: BlobDigest, diskBytes: UInt64) throws(BlobError) {
+        do throws(BlobError) {
+            try store.prepareForWriting()
+            try TreeBlobSource(blobs: store.trees).forEachBlob(of: tree) {
+                try store.trees.makeDurable($0)
+            }
+            try store.trees.durable.sync()
+            try store.catalog.record(tree, diskBytes: diskBytes)
+        } catch {
+            store.sweeper.recountSoon()
+            throw error
+        }
+    }
+
+    // MARK: Helpers
+
+    private func write(_ bytes: [UInt8], as digest: BlobDigest) throws(BlobError) {
+        let blob = try begin(digest, sizeBytes: UInt64(bytes.count))
+        try blob.append(bytes)
+        try blob.finish()
+    }
+
+    private func read(_ digest: BlobDigest) throws(BlobError) -> [UInt8] {
+        do {
+            return try store.trees.read(digest)
+        } catch {
+            if error.code == .corrupt { store.sweeper.recountSoon() }
+            throw error
+        }
+    }
+
+    private func pin(_ digest: BlobDigest) {
+        lock.withLock {
+            if pinned.insert(BlobKey(digest)).inserted { store.trees.pin(BlobKey(digest)) }
+        }
+    }
+
+    private func noteRefusal(_ check: () throws(BlobError) -> Void) throws(BlobError) {
+        do {
+            try check()
+        } catch {
+            lock.withLock { isRefused = true }
+            throw error
+        }
+    }
+}
