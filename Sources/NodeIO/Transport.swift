@@ -19,6 +19,7 @@ package final class Transport: @unchecked Sendable {
     private var listener: StreamListener?
     private var peers: [PeerConnection.Destination: PeerConnection] = [:]
     private var sweeping: RepeatedTask?
+    private var blobs: (server: BlobServer, client: BlobClient)?
 
     /// Makes a closed transport; its sockets will live on the loop.
     package init(
@@ -43,12 +44,34 @@ package final class Transport: @unchecked Sendable {
     /// How many connections this node has opened, or is about to.
     package var outgoingCount: Int { peers.values.count { !$0.isLent } }
 
+    /// How many blob connections peers have open.
+    var incomingBlobCount: Int { blobs?.server.count ?? 0 }
+
+    /// Serves blobs to members on the same port; to be called once, before `open`.
+    ///
+    /// - Returns: The client that reads blobs from members.
+    package func serveBlobs(
+        from provider: any BlobProvider, limits blobLimits: BlobLimits = BlobLimits()
+    ) -> BlobClient {
+        let context = BlobContext(
+            limits: blobLimits, handshakeTime: limits.handshakeTime,
+            standing: { [self] key in
+                loop.submit { [self] in hooks?.standing(key) ?? .stranger(key, frameSizeBytesMax: 0)
+                }
+            },
+            identity: { [self] in loop.submit { [self] in identity } },
+            refused: { [self] refusal in loop.execute { [self] in hooks?.refused(refusal) } })
+        let client = BlobClient(context: context)
+        blobs = (BlobServer(context: context, provider: provider), client)
+        return client
+    }
+
     /// Opens both sockets on one port; the hooks are called on the event loop.
     ///
     /// - Throws: `StartFailure` when the address can't be had; nothing stays open.
     package func open(_ bind: PeerAddress, hooks: TransportHooks) async throws {
         self.hooks = hooks
-        let listener = StreamListener(limits: limits, hooks: hooks)
+        let listener = StreamListener(limits: limits, hooks: hooks, blobs: blobs?.server)
         self.listener = listener
         do {
             let listening = try await listen(on: bind, listener)
@@ -150,6 +173,8 @@ package final class Transport: @unchecked Sendable {
     package func close() async {
         try? await listening?.close()
         try? await datagrams?.close()
+        blobs?.server.close()
+        await blobs?.client.close()
         try? await loop.flatSubmit { [self] in
             sweeping?.cancel()
             for peer in Array(peers.values) { peer.close() }

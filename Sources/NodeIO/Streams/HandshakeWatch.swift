@@ -6,13 +6,18 @@ final class HandshakeWatch: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
     private let limit: TimeAmount
+    private let protocolName: String
     private let ended: (StreamRefusal?) -> Void
     private var timer: Scheduled<Void>?
     private var hasEnded = false
 
     /// `ended` is called once, with `nil` when both ends have proven their keys.
-    init(limit: TimeAmount, ended: @escaping (StreamRefusal?) -> Void) {
+    init(
+        limit: TimeAmount, speaking protocolName: String = StreamIdentity.protocolName,
+        ended: @escaping (StreamRefusal?) -> Void
+    ) {
         self.limit = limit
+        self.protocolName = protocolName
         self.ended = ended
     }
 
@@ -30,7 +35,7 @@ final class HandshakeWatch: ChannelInboundHandler {
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if case TLSUserEvent.handshakeCompleted(let name)? = event as? TLSUserEvent {
-            let isRight = name == StreamIdentity.protocolName
+            let isRight = name == protocolName
             end(isRight ? nil : .otherProtocol)
             if !isRight { context.close(promise: nil) }
         }

@@ -1,6 +1,8 @@
 import NIOCore
 
-/// Lets a stream pass that begins as TLS does; closes any other at once, without a word.
+/// Lets a stream pass that begins as TLS does, and hands over one that begins with `BlobPreamble`.
+///
+/// Any other is closed at once, without a word.
 ///
 /// Source: RFC 8446, sections 4 and 5.1: a record of a handshake that holds a client's hello.
 final class RecordGate: ChannelInboundHandler, RemovableChannelHandler {
@@ -9,17 +11,25 @@ final class RecordGate: ChannelInboundHandler, RemovableChannelHandler {
 
     private var begun = ByteBuffer()
     private let refuse: () -> Void
+    private let handOver: (ByteBuffer) -> Void
 
     /// The byte that must be at each place, if any.
     private static let pattern: [UInt8?] = [22, 3, nil, nil, nil, 1]
 
-    init(refuse: @escaping () -> Void) {
+    /// `handOver` is given what follows the preamble; the channel is closed after it returns.
+    init(refuse: @escaping () -> Void, handOver: @escaping (ByteBuffer) -> Void) {
         self.refuse = refuse
+        self.handOver = handOver
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         var part = unwrapInboundIn(data)
         begun.writeBuffer(&part)
+        if zip(begun.readableBytesView, BlobPreamble.bytes).allSatisfy(==) {
+            guard begun.readSlice(length: BlobPreamble.bytes.count) != nil else { return }
+            handOver(begun)
+            return context.close(promise: nil)
+        }
         let fits = zip(begun.readableBytesView, RecordGate.pattern).allSatisfy { byte, wanted in
             wanted.map { $0 == byte } ?? true
         }

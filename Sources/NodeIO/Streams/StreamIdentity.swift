@@ -13,9 +13,12 @@ package struct StreamIdentity: Sendable {
     /// The ID that the key makes: the node's, unless its key was renewed.
     package let id: NodeID
     private let context: NIOSSLContext
+    private let blobContext: NIOSSLContext
 
     /// What nodes say that they speak on streams (ALPN, RFC 7301).
     package static let protocolName = "magpie/1"
+    /// What they say on connections for blobs.
+    static let blobProtocolName = "magpie-blobs/1"
 
     /// Makes the identity that belongs to a node's secret seed of 32 bytes.
     package init(seed: [UInt8]) throws {
@@ -33,6 +36,8 @@ package struct StreamIdentity: Sendable {
         configuration.applicationProtocols = [StreamIdentity.protocolName]
         configuration.shutdownTimeout = .milliseconds(500)
         context = try NIOSSLContext(configuration: configuration)
+        configuration.applicationProtocols = [StreamIdentity.blobProtocolName]
+        blobContext = try NIOSSLContext(configuration: configuration)
     }
 
     /// The ID that a certificate's key makes; `nil` when its key is none of a node.
@@ -71,6 +76,34 @@ package struct StreamIdentity: Sendable {
                 let node = StreamIdentity.node(of: certificates.first)
                 promise.succeed(node.map(isExpected) == true ? .certificateVerified : .failed)
             }, configuration: StreamIdentity.handling)
+    }
+
+    /// The handler for a peer's blob connection; `isAllowed` decides about the key that it shows.
+    func blobListener(
+        _ isAllowed: @escaping (NodeID) -> EventLoopFuture<Bool>
+    ) -> NIOSSLServerHandler {
+        NIOSSLServerHandler(
+            context: blobContext, customVerificationCallback: StreamIdentity.verifying(isAllowed),
+            configuration: StreamIdentity.handling)
+    }
+
+    /// The handler for a blob connection to a peer; `isAllowed` decides about the key that it shows.
+    func blobCaller(
+        _ isAllowed: @escaping (NodeID) -> EventLoopFuture<Bool>
+    ) throws -> NIOSSLClientHandler {
+        try NIOSSLClientHandler(
+            context: blobContext, serverHostname: nil,
+            customVerificationCallback: StreamIdentity.verifying(isAllowed),
+            configuration: StreamIdentity.handling)
+    }
+
+    private static func verifying(
+        _ isAllowed: @escaping (NodeID) -> EventLoopFuture<Bool>
+    ) -> NIOSSLCustomVerificationCallback {
+        { certificates, promise in
+            guard let key = node(of: certificates.first) else { return promise.succeed(.failed) }
+            isAllowed(key).map { $0 ? .certificateVerified : .failed }.cascade(to: promise)
+        }
     }
 
     /// A buffer that has once held a large frame is not kept as large.

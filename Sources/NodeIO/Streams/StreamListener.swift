@@ -1,3 +1,4 @@
+import Glibc
 import Gossip
 import Model
 import NIOCore
@@ -33,9 +34,13 @@ final class StreamListener: @unchecked Sendable {
     private var ofKey: [NodeID: [HandshakeLedger.ID]] = [:]
     /// The newest connection of each node that has said where it listens.
     private var ofPlace: [PeerConnection.Destination: HandshakeLedger.ID] = [:]
+    private let blobs: BlobServer?
+    /// The blob connections whose handshakes go on elsewhere; they keep their places in the ledger.
+    private var handedOver: [HandshakeLedger.ID: EventLoopFuture<any NIOCore.Channel>] = [:]
 
-    init(limits: StreamLimits, hooks: TransportHooks) {
+    init(limits: StreamLimits, hooks: TransportHooks, blobs: BlobServer? = nil) {
         self.limits = limits
+        self.blobs = blobs
         self.hooks = hooks
         ledger = HandshakeLedger(limits, at: StreamListener.now)
     }
@@ -79,7 +84,10 @@ final class StreamListener: @unchecked Sendable {
         to channel: any NIOCore.Channel, _ id: HandshakeLedger.ID, _ identity: StreamIdentity
     ) throws {
         let pipeline = channel.pipeline.syncOperations
-        try pipeline.addHandler(RecordGate { [self] in hooks.refused(.plaintext) })
+        try pipeline.addHandler(
+            RecordGate(
+                refuse: { [self] in hooks.refused(.plaintext) },
+                handOver: { [self] in handOver(id, alreadyRead: $0, as: identity) }))
         try pipeline.addHandler(
             identity.listener { [self] in connections[id]?.key = $0 })
         try pipeline.addHandler(
@@ -94,8 +102,27 @@ final class StreamListener: @unchecked Sendable {
                 deliver: { [self] in heard($0, on: id) }))
     }
 
+    /// Gives the blob server a duplicate of a connection's socket, which outlives the channel here.
+    private func handOver(
+        _ id: HandshakeLedger.ID, alreadyRead bytes: ByteBuffer, as identity: StreamIdentity
+    ) {
+        guard let channel = connections.removeValue(forKey: id)?.channel else { return }
+        guard let blobs else { return hooks.refused(.otherProtocol) }
+        let duplicate = try? channel.pipeline.syncOperations.withUnsafeTransportIfAvailable(
+            of: NIOBSDSocket.Handle.self
+        ) { fcntl($0, F_DUPFD_CLOEXEC, 0) }
+        guard let duplicate, duplicate >= 0 else { return hooks.refused(.tooManyConnections) }
+        let adopted = blobs.adopt(duplicate, alreadyRead: bytes, as: identity)
+        handedOver[id] = adopted.channel
+        adopted.handshake.hop(to: channel.eventLoop).whenComplete { [self] _ in
+            handedOver[id] = nil
+            ledger.end(id)
+        }
+    }
+
     /// A handshake has ended.
     private func shaken(_ id: HandshakeLedger.ID, _ refusal: StreamRefusal?) {
+        guard handedOver[id] == nil else { return }
         guard refusal == nil, let key = connections[id]?.key else {
             ledger.end(id)
             // Who was closed on purpose was counted then.
@@ -177,6 +204,7 @@ final class StreamListener: @unchecked Sendable {
     }
 
     private func close(_ id: HandshakeLedger.ID, for refusal: StreamRefusal) {
+        handedOver[id]?.whenSuccess { $0.close(promise: nil) }
         guard let channel = connections[id]?.channel else { return ledger.end(id) }
         hooks.refused(refusal)
         ended(id)
@@ -184,7 +212,7 @@ final class StreamListener: @unchecked Sendable {
     }
 
     private func ended(_ id: HandshakeLedger.ID) {
-        ledger.end(id)
+        if handedOver[id] == nil { ledger.end(id) }
         guard let connection = connections.removeValue(forKey: id) else { return }
         connection.answering?.end()
         if let place = connection.place, ofPlace[place] == id { ofPlace[place] = nil }

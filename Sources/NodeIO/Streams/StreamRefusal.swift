@@ -14,6 +14,8 @@ package enum StreamRefusal: String, Hashable, Sendable {
     case otherKey = "other key"
     /// The other end speaks TLS, but not between nodes.
     case otherProtocol = "other protocol"
+    /// A node that is no member has opened a connection for blobs.
+    case notMember = "not a member"
     /// As many connections are open as may be, in all or of this key.
     case tooManyConnections = "too many connections"
     /// A stranger has had its time, or its place was needed.

@@ -1,0 +1,115 @@
+import Glibc
+import Gossip
+package import Model
+import NIOCore
+import NIOPosix
+import NIOSSL
+
+/// Reads blobs from members, on connections of their own and off the node's event loop.
+package final class BlobClient: Sendable {
+    private let context: BlobContext
+    private let pool: BlobConnectionPool
+
+    init(context: BlobContext) {
+        self.context = context
+        pool = BlobConnectionPool(limits: context.limits)
+    }
+
+    /// Runs one transfer on a connection to a member, after waiting for its turn.
+    ///
+    /// `body` runs a second time if a reused connection turns out to be dead before its first reply.
+    ///
+    /// - Throws: `BlobTransferError`, and what `body` throws.
+    package func withConnection<Value>(
+        to address: PeerAddress, of node: NodeID, _ body: (BlobConnection) async throws -> Value
+    ) async throws -> Value {
+        try await pool.takeTurn()
+        do {
+            let value = try await transfer(.init(address: address, node: node), body)
+            await pool.endTurn()
+            return value
+        } catch {
+            await pool.endTurn()
+            throw error
+        }
+    }
+
+    func close() async { await pool.close() }
+
+    private func transfer<Value>(
+        _ destination: BlobConnectionPool.Destination,
+        _ body: (BlobConnection) async throws -> Value
+    ) async throws -> Value {
+        if let socket = await pool.takeIdle(to: destination) {
+            let connection = BlobConnection(socket, limits: context.limits)
+            do {
+                return try await run(body, on: connection, socket, destination)
+            } catch let error as BlobTransferError where !connection.hasHeard && error == .closed {}
+        }
+        let socket = try await connect(to: destination)
+        let connection = BlobConnection(socket, limits: context.limits)
+        return try await run(body, on: connection, socket, destination)
+    }
+
+    private func run<Value>(
+        _ body: (BlobConnection) async throws -> Value, on connection: BlobConnection,
+        _ socket: BlobSocket, _ destination: BlobConnectionPool.Destination
+    ) async throws -> Value {
+        await pool.lend(socket)
+        let result: Result<Value, any Error>
+        do {
+            result = .success(try await body(connection))
+        } catch {
+            result = .failure(error)
+        }
+        await pool.takeBack(socket, to: destination, isReusable: connection.isSettled)
+        return try result.get()
+    }
+
+    // MARK: Connecting
+
+    private func connect(to destination: BlobConnectionPool.Destination) async throws -> BlobSocket
+    {
+        let identity = try await context.identity().get()
+        let loop = BlobContext.loops.next()
+        let ready = loop.makePromise(of: BlobSocket.self)
+        do {
+            _ = try await context.bootstrap(on: loop).channelInitializer { [self] channel in
+                loop.makeCompletedFuture {
+                    try addHandlers(to: channel, identity, destination.node, ready)
+                }
+            }.connect(to: SocketAddress(destination.address)).get()
+        } catch {
+            ready.fail(error)
+            let cause = (error as? IOError).map { String(cString: strerror($0.errnoCode)) }
+            throw BlobTransferError("could not connect (\(cause ?? "no answer"))")
+        }
+        return try await ready.futureResult.get()
+    }
+
+    private func addHandlers(
+        to channel: any NIOCore.Channel, _ identity: StreamIdentity, _ node: NodeID,
+        _ ready: EventLoopPromise<BlobSocket>
+    ) throws {
+        let socket = BlobSocket(channel, limits: context.limits)
+        var key: NodeID?
+        let pipeline = channel.pipeline.syncOperations
+        try pipeline.addHandler(BlobPreamble(.caller))
+        try pipeline.addHandler(
+            identity.blobCaller { [context] shown in
+                key = shown
+                return context.isMember(shown, expected: node)
+            })
+        try pipeline.addHandler(
+            HandshakeWatch(limit: context.handshakeTime, speaking: StreamIdentity.blobProtocolName)
+            { [context] refusal in
+                guard refusal == nil, let key else {
+                    let cause = (refusal ?? .failedHandshake).rawValue
+                    return ready.fail(BlobTransferError("could not connect (\(cause))"))
+                }
+                socket.watch { context.isMember(key, expected: node) }
+                ready.succeed(socket)
+            })
+        try pipeline.addHandler(socket)
+    }
+}

@@ -1,0 +1,43 @@
+package import NIOCore
+
+/// What bounds the blob connections of a node.
+package struct BlobLimits: Sendable {
+    /// The most connections that peers may have open; the longest idle one makes room for another.
+    package var incomingMax = 256
+    /// The most connections of one peer; it needs `transfersMax` at most.
+    package var incomingOfOneMax = 48
+    /// The most transfers from peers at a time; each buffers less than 1 MiB.
+    package var transfersMax = 32
+    /// The most transfers that wait for their turn.
+    package var waitingMax = 1_024
+    /// The most connections that are kept for reuse.
+    package var idleMax = 32
+    /// The most bytes that are read or written in one step.
+    package var pieceSizeBytesMax = 256 << 10
+    /// The most bytes on their way to all peers together; pieces shrink to stay below it.
+    package var sendingSizeBytesMax = 8 << 20
+    /// How long a transfer may make no progress.
+    package var stallTime: TimeAmount = .seconds(20)
+    /// How long a connection is kept for reuse.
+    package var idleTime: TimeAmount = .seconds(60)
+    /// How often each connection is checked for a stall, and for a peer that is no member any more.
+    package var checkTime: TimeAmount = .seconds(1)
+
+    /// The usual bounds.
+    package init() {}
+}
+
+/// Why a transfer from a peer failed.
+package struct BlobTransferError: Error, Hashable, Sendable, CustomStringConvertible {
+    /// The cause, as the end of a sentence.
+    package let description: String
+    /// Whether this node has too many transfers, so that no other peer would do better.
+    package let isBusy: Bool
+
+    static let closed = BlobTransferError("the connection was closed")
+
+    init(_ description: String, isBusy: Bool = false) {
+        self.description = description
+        self.isBusy = isBusy
+    }
+}

@@ -1,0 +1,40 @@
+import NIOCore
+
+/// The bytes before the TLS handshake that mark a connection as one for blobs.
+///
+/// They let the listener move the socket to another event loop before any TLS state exists. The
+/// handshake then confirms the choice (ALPN), so changing these bytes on the way achieves nothing.
+final class BlobPreamble: ChannelInboundHandler {
+    typealias InboundIn = ByteBuffer
+    typealias InboundOut = ByteBuffer
+    typealias OutboundOut = ByteBuffer
+
+    enum Role {
+        /// Sends the preamble.
+        case caller
+        /// Passes on what the listener has read behind the preamble.
+        case listener(alreadyRead: ByteBuffer)
+    }
+
+    /// As long as the start of a TLS record that `RecordGate` waits for.
+    static let bytes = Array("BLOBS\n".utf8)
+
+    private let role: Role
+
+    init(_ role: Role) {
+        self.role = role
+    }
+
+    func channelActive(context: ChannelHandlerContext) {
+        switch role {
+        case .caller:
+            context.write(wrapOutboundOut(ByteBuffer(bytes: BlobPreamble.bytes)), promise: nil)
+            context.fireChannelActive()
+        case .listener(let bytes):
+            context.fireChannelActive()
+            guard bytes.readableBytes > 0 else { return }
+            context.fireChannelRead(wrapInboundOut(bytes))
+            context.fireChannelReadComplete()
+        }
+    }
+}

@@ -1,0 +1,112 @@
+package import Model
+
+/// What a node asks on a blob connection; each request is answered in order by a `BlobReply`.
+package struct BlobRequest: Hashable, Sendable {
+    /// What the peer is to do.
+    package enum Operation: UInt8, Sendable {
+        /// Send the blob from the offset to its end.
+        case read = 1
+        /// Hash the blob and remove it if it is damaged: it has arrived with wrong content.
+        case verify = 2
+    }
+
+    /// What the blob is a part of.
+    package enum Kind: UInt8, Sendable {
+        /// An image.
+        case image = 1
+        /// A file tree.
+        case tree = 2
+    }
+
+    /// What the peer is to do.
+    package var operation: Operation
+    /// What `root` is.
+    package var kind: Kind
+    /// The manifest of the image or tree.
+    package var root: BlobDigest
+    /// The blob.
+    package var blob: BlobDigest
+    /// The first byte to send.
+    package var offset: UInt64
+
+    /// The length of every encoded request.
+    package static let sizeBytes = 2 + 2 * BlobDigest.sizeBytes + 8
+
+    /// Makes a request.
+    package init(
+        _ operation: Operation = .read, _ blob: BlobDigest, of root: BlobDigest, kind: Kind,
+        offset: UInt64 = 0
+    ) {
+        self.operation = operation
+        self.kind = kind
+        self.root = root
+        self.blob = blob
+        self.offset = offset
+    }
+}
+
+extension BlobRequest: WireCodable {
+    /// Writes all properties, each in a fixed length.
+    package func encode(into writer: inout ByteWriter) {
+        writer.byte(operation.rawValue)
+        writer.byte(kind.rawValue)
+        root.encode(into: &writer)
+        blob.encode(into: &writer)
+        writer.fixed64(offset)
+    }
+
+    /// Reads all properties.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        guard let operation = Operation(rawValue: try reader.byte()),
+            let kind = Kind(rawValue: try reader.byte())
+        else { throw .malformed }
+        self.operation = operation
+        self.kind = kind
+        root = try BlobDigest(from: &reader)
+        blob = try BlobDigest(from: &reader)
+        offset = try reader.fixed64()
+    }
+}
+
+/// The start of the answer to a `BlobRequest`; the blob's bytes follow it.
+package struct BlobReply: Hashable, Sendable {
+    /// How the request went.
+    package enum Status: UInt8, Sendable {
+        /// It was carried out.
+        case done = 1
+        /// The peer does not have the blob.
+        case missing = 2
+        /// The peer cannot read the blob at the moment.
+        case failed = 3
+    }
+
+    /// How the request went.
+    package var status: Status
+    /// How many bytes follow.
+    package var followingBytes: UInt64
+
+    /// The length of every encoded reply.
+    package static let sizeBytes = 9
+
+    /// Makes a reply.
+    package init(_ status: Status, followingBytes: UInt64 = 0) {
+        self.status = status
+        self.followingBytes = followingBytes
+    }
+}
+
+extension BlobReply: WireCodable {
+    /// Writes all properties, each in a fixed length.
+    package func encode(into writer: inout ByteWriter) {
+        writer.byte(status.rawValue)
+        writer.fixed64(followingBytes)
+    }
+
+    /// Reads all properties; only a request that was carried out is followed by bytes.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        guard let status = Status(rawValue: try reader.byte()) else { throw .malformed }
+        self.status = status
+        followingBytes = try reader.fixed64()
+        guard status == .done || followingBytes == 0 else { throw .malformed }
+    }
+}

@@ -1,0 +1,198 @@
+import Gossip
+import Model
+import NIOCore
+import NIOPosix
+import NIOSSL
+import Synchronization
+
+/// Where the blobs that peers ask for come from; it must not block its caller.
+package protocol BlobProvider: Sendable {
+    /// Opens a blob; `nil` when it is not here.
+    func open(_ request: BlobRequest) async throws -> BlobContent?
+    /// Has a blob checked that a peer found damaged; returns without waiting for a long check.
+    func verify(_ request: BlobRequest) async
+}
+
+/// An open blob.
+package struct BlobContent: Sendable {
+    let sizeBytes: UInt64
+    let read: @Sendable (UInt64, Int) async throws -> [UInt8]
+
+    /// Describes a blob by its length and a function that reads a count of bytes at an offset.
+    package init(
+        sizeBytes: UInt64, read: @escaping @Sendable (UInt64, Int) async throws -> [UInt8]
+    ) {
+        self.sizeBytes = sizeBytes
+        self.read = read
+    }
+}
+
+/// Answers the blob connections of members, off the node's event loop.
+final class BlobServer: Sendable {
+    private struct Peer {
+        let socket: BlobSocket
+        let key: NodeID
+        /// Since when it waits for a request; `nil` while one is being answered.
+        var idleSince: NIODeadline?
+    }
+
+    private let context: BlobContext
+    private let provider: any BlobProvider
+    /// `nil` once the server is closed.
+    private let peers = Mutex<[ObjectIdentifier: Peer]?>([:])
+
+    init(context: BlobContext, provider: any BlobProvider) {
+        self.context = context
+        self.provider = provider
+    }
+
+    // MARK: Connections
+
+    /// Takes over a socket whose preamble has been read.
+    ///
+    /// - Returns: The channel, which the caller may close, and the end of its handshake, good or bad.
+    func adopt(
+        _ descriptor: Int32, alreadyRead bytes: ByteBuffer, as identity: StreamIdentity
+    ) -> (channel: EventLoopFuture<any NIOCore.Channel>, handshake: EventLoopFuture<Void>) {
+        let loop = BlobContext.loops.next()
+        let handshake = loop.makePromise(of: Void.self)
+        let channel = context.bootstrap(on: loop).channelInitializer { [self] channel in
+            loop.makeCompletedFuture {
+                let pipeline = channel.pipeline.syncOperations
+                try pipeline.addHandler(BlobPreamble(.listener(alreadyRead: bytes)))
+                try addHandlers(to: channel, identity, handshake)
+            }
+        }.withConnectedSocket(descriptor)
+        channel.whenFailure { _ in handshake.succeed() }
+        return (channel, handshake.futureResult)
+    }
+
+    private func addHandlers(
+        to channel: any NIOCore.Channel, _ identity: StreamIdentity,
+        _ handshake: EventLoopPromise<Void>
+    ) throws {
+        let socket = BlobSocket(channel, limits: context.limits)
+        var key: NodeID?
+        var isStranger = false
+        let pipeline = channel.pipeline.syncOperations
+        try pipeline.addHandler(
+            identity.blobListener { [context] shown in
+                key = shown
+                let answer = context.isMember(shown).hop(to: channel.eventLoop)
+                answer.assumeIsolated().whenSuccess { isStranger = !$0 }
+                return answer
+            })
+        try pipeline.addHandler(
+            HandshakeWatch(limit: context.handshakeTime, speaking: StreamIdentity.blobProtocolName)
+            { [self] refusal in
+                handshake.succeed()
+                if let refusal { return context.refused(isStranger ? .notMember : refusal) }
+                if let key { begin(socket, of: key) }
+            })
+        try pipeline.addHandler(socket)
+    }
+
+    private func begin(_ socket: BlobSocket, of key: NodeID) {
+        let unwanted = admit(Peer(socket: socket, key: key, idleSince: .now()))
+        if let unwanted {
+            context.refused(.tooManyConnections)
+            unwanted.close()
+        }
+        guard unwanted !== socket else { return }
+        socket.watch { [context] in context.isMember(key) }
+        Task { [self] in
+            // The peer learns of any failure by the end of the connection, and asks another node.
+            try? await serve(socket)
+            peers.withLock { $0?[ObjectIdentifier(socket)] = nil }
+            socket.close()
+        }
+    }
+
+    /// Registers a connection; returns the one that has to close for it, which may be itself.
+    private func admit(_ peer: Peer) -> BlobSocket? {
+        peers.withLock { peers in
+            guard let all = peers?.values else { return peer.socket }
+            let own = all.filter { $0.key == peer.key }
+            let rivals =
+                own.count >= context.limits.incomingOfOneMax
+                ? own : all.count >= context.limits.incomingMax ? Array(all) : []
+            let idle = rivals.compactMap { rival in rival.idleSince.map { ($0, rival.socket) } }
+            let displaced = idle.min { $0.0 < $1.0 }?.1
+            guard rivals.isEmpty || displaced != nil else { return peer.socket }
+            if let displaced { peers?[ObjectIdentifier(displaced)] = nil }
+            peers?[ObjectIdentifier(peer.socket)] = peer
+            return displaced
+        }
+    }
+
+    /// How many connections are open.
+    var count: Int { peers.withLock { $0?.count ?? 0 } }
+
+    /// Closes all connections, and takes no more.
+    func close() {
+        for peer in (peers.withLock { $0.take() } ?? [:]).values { peer.socket.close() }
+    }
+
+    // MARK: Requests
+
+    private func serve(_ socket: BlobSocket) async throws {
+        let id = ObjectIdentifier(socket)
+        // Longer than the peer keeps an idle connection, so that it never uses one that is closing.
+        let patience = context.limits.idleTime + context.limits.stallTime
+        while true {
+            let bytes = try await socket.read(BlobRequest.sizeBytes, patience: patience)
+            guard let request = try? BlobRequest(decoding: bytes) else {
+                return context.refused(.badFrame)
+            }
+            peers.withLock { $0?[id]?.idleSince = nil }
+            try await answer(request, on: socket)
+            peers.withLock { $0?[id]?.idleSince = .now() }
+        }
+    }
+
+    private func answer(_ request: BlobRequest, on socket: BlobSocket) async throws {
+        var status = BlobReply.Status.done
+        var content: BlobContent?
+        switch request.operation {
+        case .verify: await provider.verify(request)
+        case .read:
+            do {
+                content = try await provider.open(request)
+                if content == nil { status = .missing }
+            } catch {
+                status = .failed
+            }
+        }
+        guard let content, request.offset < content.sizeBytes else {
+            return try await socket.write(ByteBuffer(bytes: BlobReply(status).encoded))
+        }
+        try await send(content, from: request.offset, on: socket)
+    }
+
+    private func send(_ content: BlobContent, from start: UInt64, on socket: BlobSocket)
+        async throws
+    {
+        var header = BlobReply(.done, followingBytes: content.sizeBytes - start).encoded
+        var offset = start
+        while offset < content.sizeBytes {
+            let count = Int(min(UInt64(pieceSizeBytes - header.count), content.sizeBytes - offset))
+            var buffer = ByteBufferAllocator().buffer(capacity: header.count + count)
+            buffer.writeBytes(header)
+            buffer.writeBytes(try await content.read(offset, count))
+            guard buffer.readableBytes == header.count + count else {
+                throw BlobTransferError("the blob is shorter than it was")
+            }
+            try await socket.write(buffer)
+            offset += UInt64(count)
+            header = []
+        }
+    }
+
+    /// A power of two, as buffers are, such that all connections together stay within their bound.
+    private var pieceSizeBytes: Int {
+        let share = context.limits.sendingSizeBytesMax / max(1, count)
+        var sizeBytes = context.limits.pieceSizeBytesMax
+        while sizeBytes > max(share, 16 << 10) { sizeBytes /= 2 }
+        return sizeBytes
+    }
+}

@@ -1,0 +1,137 @@
+import NIOCore
+
+/// One end of a blob connection, as a stream of bytes for one async task.
+///
+/// It stops reading from the network while its task lags behind, and closes when the peer stalls or
+/// stops being a member. Its state belongs to the channel's event loop.
+final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
+    typealias InboundIn = ByteBuffer
+    typealias OutboundIn = ByteBuffer
+
+    private struct Read {
+        var bytes: [UInt8]
+        let count: Int
+        let promise: EventLoopPromise<[UInt8]>
+    }
+
+    let channel: any NIOCore.Channel
+
+    private let limits: BlobLimits
+    private var received = CircularBuffer<ByteBuffer>()
+    /// The memory behind `received`, which can be more than the bytes in it.
+    private var heldBytes = 0
+    private var isReadingPaused = false
+    private var pending: Read?
+    /// When the task began to wait or last got a byte, and how long it waits; `nil` when it does not.
+    private var wait: (since: NIODeadline, patience: TimeAmount)?
+    private var failure: BlobTransferError?
+
+    /// How much is read ahead of the task.
+    private static let heldBytesMax = 256 << 10
+
+    init(_ channel: any NIOCore.Channel, limits: BlobLimits) {
+        self.channel = channel
+        self.limits = limits
+    }
+
+    // MARK: For the task
+
+    /// Reads exactly `count` bytes; fails when none arrives for `patience`, by default the stall time.
+    func read(_ count: Int, patience: TimeAmount? = nil) async throws -> [UInt8] {
+        try await channel.eventLoop.flatSubmit { [self] in
+            let promise = channel.eventLoop.makePromise(of: [UInt8].self)
+            pending = Read(bytes: [], count: count, promise: promise)
+            pending?.bytes.reserveCapacity(count)
+            wait = (.now(), patience ?? limits.stallTime)
+            serve()
+            return promise.futureResult
+        }.get()
+    }
+
+    /// Writes, and waits until the kernel has taken it all.
+    func write(_ buffer: ByteBuffer) async throws {
+        try await channel.eventLoop.flatSubmit { [self] in
+            wait = (.now(), limits.stallTime)
+            return channel.writeAndFlush(buffer).always { [self] _ in wait = nil }
+                .flatMapErrorThrowing { [self] _ in throw failure ?? BlobTransferError.closed }
+        }.get()
+    }
+
+    /// Closes the connection; from any thread.
+    func close() { channel.close(promise: nil) }
+
+    // MARK: On the event loop
+
+    /// Checks the connection regularly until it closes.
+    func watch(isMember: @escaping @Sendable () -> EventLoopFuture<Bool>) {
+        let loop = channel.eventLoop
+        let timer = loop.scheduleRepeatedAsyncTask(
+            initialDelay: limits.checkTime, delay: limits.checkTime
+        ) { [self] _ in
+            if let wait, wait.since + wait.patience < .now() {
+                fail(BlobTransferError("the transfer has stalled"))
+            }
+            return isMember().hop(to: loop).map { [self] isMember in
+                if !isMember { fail(BlobTransferError("it is no longer a member")) }
+            }
+        }
+        channel.closeFuture.whenComplete { _ in timer.cancel() }
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard failure == nil else { return }
+        let buffer = unwrapInboundIn(data)
+        received.append(buffer)
+        heldBytes += buffer.storageCapacity
+        if pending != nil { wait?.since = .now() }
+        serve()
+    }
+
+    func read(context: ChannelHandlerContext) {
+        // A connection that is closing must still read the end of TLS.
+        isReadingPaused = heldBytes >= BlobSocket.heldBytesMax && failure == nil
+        if !isReadingPaused { context.read() }
+    }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        failure = failure ?? BlobTransferError.closed
+        serve()
+        context.fireChannelInactive()
+    }
+
+    private func fail(_ error: BlobTransferError) {
+        guard failure == nil else { return }
+        failure = error
+        received.removeAll()
+        heldBytes = 0
+        serve()
+        close()
+    }
+
+    /// Gives the waiting task what has arrived, and resumes reading if there is room.
+    private func serve() {
+        if var read = pending.take() {
+            while read.bytes.count < read.count, var buffer = received.popFirst() {
+                let count = min(buffer.readableBytes, read.count - read.bytes.count)
+                buffer.withUnsafeReadableBytes {
+                    read.bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: $0[..<count]))
+                }
+                buffer.moveReaderIndex(forwardBy: count)
+                if buffer.readableBytes > 0 {
+                    received.prepend(buffer)
+                } else {
+                    heldBytes -= buffer.storageCapacity
+                }
+            }
+            if read.bytes.count == read.count {
+                wait = nil
+                read.promise.succeed(read.bytes)
+            } else if let failure {
+                read.promise.fail(failure)
+            } else {
+                pending = read
+            }
+        }
+        if isReadingPaused, heldBytes < BlobSocket.heldBytesMax { channel.read() }
+    }
+}
