@@ -3,7 +3,7 @@
 # Debian packages; Docs/Dependencies.md says what each is for.
 # What a node needs to pull images and run tasks. These are also the Debian package's dependencies.
 MAGPIE_NODE_PACKAGES=(crun conmon golang-github-containers-common skopeo ca-certificates xz-utils zstd)
-MAGPIE_BUILD_PACKAGES=(libsodium-dev libseccomp-dev libsqlite3-dev libzstd-dev binutils jq:jq)
+MAGPIE_BUILD_PACKAGES=(libsodium-dev libseccomp-dev libsqlite3-dev libzstd-dev libjemalloc2 binutils jq:jq)
 # What the demo and the tests cannot do without.
 MAGPIE_PACKAGES=(
     "${MAGPIE_BUILD_PACKAGES[@]}" "${MAGPIE_NODE_PACKAGES[@]}"
@@ -13,9 +13,11 @@ MAGPIE_PACKAGES=(
 # What only some tests need. PACKAGE:PROGRAM is not installed where /usr/bin/PROGRAM exists already.
 MAGPIE_TEST_PACKAGES=(
     podman uidmap chromium mmdebstrap dnsmasq-base curl:curl man-db:man mandoc:mandoc zsh:zsh fish:fish
-    g++:g++ python3:python3 nodejs:node maven:mvn default-jre-headless:java runc:runc
+    python3:python3 nodejs:node maven:mvn default-jre-headless:java runc:runc make:make git:git
 )
-[ "$(uname -m)" != x86_64 ] || MAGPIE_TEST_PACKAGES+=(gcc-multilib)
+# The same, but these change /usr/include, so they must not be installed while a build runs.
+MAGPIE_TEST_COMPILERS=(g++:g++)
+[ "$(uname -m)" != x86_64 ] || MAGPIE_TEST_COMPILERS+=(gcc-multilib)
 
 # The programs that are installed on a node.
 MAGPIE_PROGRAMS=(daemon client magpie-launch magpie-guard)
@@ -32,9 +34,18 @@ optimised=(
     -Xswiftc -Xfrontend -Xswiftc -disable-concrete-type-metadata-mangled-name-accessors
 )
 
+# swift_build FLAGS: runs `swift build`. With jemalloc and huge pages the compiler is about a tenth faster.
+swift_build() {
+    local allocator=()
+    if PATH=$PATH:/sbin ldconfig -p 2>/dev/null | grep -F libjemalloc.so.2 >/dev/null; then
+        allocator=(LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always)
+    fi
+    env "${allocator[@]}" swift build "$@"
+}
+
 # build_shipped FLAGS: runs `swift build` on the programs of a node, which have no mutation switches.
 build_shipped() {
-    MAGPIE_BUILD=shipped swift build --package-path "$root" "$@"
+    MAGPIE_BUILD=shipped swift_build --package-path "$root" "$@"
 }
 
 # part_package PART: prints the directory in which a part of the package (see Package.swift) is built.
@@ -51,7 +62,7 @@ part_package() {
 
 # build_part PART FLAGS: runs `swift build` on a part of the package.
 build_part() {
-    MAGPIE_BUILD=$1 swift build --package-path "$(part_package "$1")" "${@:2}"
+    MAGPIE_BUILD=$1 swift_build --package-path "$(part_package "$1")" "${@:2}"
 }
 
 # link_simulator CONFIGURATION: makes the core's `simulate` appear beside the programs of a node.
@@ -114,10 +125,10 @@ apt_install() {
     return 1
 }
 
-# Installs what only some tests want, where that is possible without a question; else says what that costs.
+# Installs packages that only some tests need, if that is possible without a question; else says what that costs.
 install_test_packages() {
     local missing as_root=()
-    mapfile -t missing < <(missing_packages "${MAGPIE_TEST_PACKAGES[@]}")
+    mapfile -t missing < <(missing_packages "$@")
     [ ${#missing[@]} -eq 0 ] && return
     if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null; then
         echo "Installing ${missing[*]} …"
