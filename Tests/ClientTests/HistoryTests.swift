@@ -121,7 +121,7 @@ import Testing
             let lines = StatusPage(task: task, now: HistoryTests.now, nodeOption: "b:1").lines
             let wanted: Set = [
                 "CPU       2 cores            1.50 cores on average, 15 s of CPU time",
-                "Memory    1.0 GiB (default)  5.0 MiB at peak", "Files sent: 2.0 KiB in 3 entries",
+                "Memory    1.0 GiB (or more)  5.0 MiB at peak", "Files sent: 2.0 KiB in 3 entries",
                 "Outputs:    \(row.text)",
             ]
             #expect(wanted.subtracting(lines).isEmpty, "\(lines)")

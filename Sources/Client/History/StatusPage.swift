@@ -104,7 +104,9 @@ struct StatusPage {
         let usage = stats?.usage ?? task.usage
         let runTime = task.runTime(at: now)
         func asked(_ key: String, _ value: String?) -> String? {
-            value.map { spec?.unnamedLimits?.contains(key) == true ? "\($0) (default)" : $0 }
+            guard let value, spec?.unnamedLimits?.contains(key) == true else { return value }
+            // Default CPU and memory are only reservations, which the task may exceed.
+            return key == "pids" ? "\(value) (default)" : "\(value) (or more)"
         }
         let rows: [(name: String, asked: String?, used: String?)] = [
             (
