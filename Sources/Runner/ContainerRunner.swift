@@ -23,6 +23,11 @@ package final class ContainerRunner: @unchecked Sendable {
     let measuring = DispatchSemaphore(value: 1)
     /// The images of this node.
     package let images: ImageStore
+    let workInputs: WorkInputs
+    let workFolders: WorkFolders
+    let workOutputs: WorkOutputs
+    let logPacker: LogPacker
+    let endedLogs: EndedLogs
     let tell: AsyncStream<(ContainerID, ContainerEvent)>.Continuation
     let pool = DispatchQueue(label: "magpie.runner", attributes: .concurrent)
     let arming = DispatchQueue(label: "magpie.guard")
@@ -62,6 +67,7 @@ package final class ContainerRunner: @unchecked Sendable {
     /// The large logs that wait for their rotation, each of them once.
     var logsToRotate: Set<ContainerID> = []
     var rotationTimer: (any DispatchSourceTimer)?
+    var expiryTimer: (any DispatchSourceTimer)?
 
     /// Prepares directories and the host's skeleton, and begins to watch.
     ///
@@ -97,6 +103,21 @@ package final class ContainerRunner: @unchecked Sendable {
         }
         hostRoot = try HostRootfs(directory: "\(configuration.dataDirectory)/host-rootfs")
         tasks = TaskPool(configuration, cgroups: cgroups)
+        let data = configuration.dataDirectory
+        let store = self.images.blobs
+        let storing = LargeJobLimit()
+        workInputs = WorkInputs(blobs: store, dataDirectory: data)
+        workFolders = try WorkFolders(configuration)
+        workOutputs = WorkOutputs(
+            blobs: store, folders: workFolders, limit: storing, dataDirectory: data)
+        logPacker = LogPacker(blobs: store, limit: storing)
+        endedLogs = EndedLogs(configuration, packer: logPacker)
+        try startWatching()
+        startRotating()
+        startExpiring()
+    }
+
+    private func startWatching() throws(RunnerError) {
         let watcher = try ContainerWatcher(
             exits: "\(configuration.runDirectory)/exits",
             handlers: ContainerWatcher.Handlers(
@@ -107,7 +128,6 @@ package final class ContainerRunner: @unchecked Sendable {
                 logChanged: { [weak self] id in self?.logChanged(id) }))
         self.watcher = watcher
         watcher.start()
-        startRotating()
     }
 
     /// Opens the images of a data directory; one process at a time.
@@ -145,6 +165,9 @@ package final class ContainerRunner: @unchecked Sendable {
 
     /// Performs a command; returns at once.
     package func perform(_ id: ContainerID, _ command: ContainerCommand) {
+        // A kill must reach the unpacking of inputs, which holds the container's queue.
+        if case .create(let spec) = command, spec.files != nil { workInputs.expect(id) }
+        if command == .kill { workInputs.abandon(id) }
         queue(of: id).async { [self] in
             switch command {
             case .create(let spec): create(id, spec)
@@ -185,6 +208,7 @@ package final class ContainerRunner: @unchecked Sendable {
     /// Ends watching; containers run on.
     package func shutdown() {
         rotationTimer?.cancel()
+        expiryTimer?.cancel()
         watcher?.stop()
         endAllCalls()
         tell.finish()

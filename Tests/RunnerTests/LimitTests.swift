@@ -137,6 +137,18 @@ struct LimitTests {
         }
     }
 
+    @Test(.enabled(if: LimitTests.disks != nil, "no file system here has project quotas"))
+    func `a task's files count towards its limit on disk space`() async throws {
+        try await RunnerBench.run(in: try #require(LimitTests.disks)) { bench in
+            let inputs = try bench.upload("yes | head -c 8M >in")
+            var spec = bench.task("! head -c 12M /dev/zero >out; rm out", inputs: inputs)
+            spec.options.diskBytes = 4 << 20
+            #expect(try await bench.failure(spec).message.contains("--disk"))
+            spec.options.diskBytes = 16 << 20
+            #expect(try await bench.complete(spec).text.contains("error writing"))
+        }
+    }
+
     /// A directory on a file system with project quotas, such as a test machine may name.
     private static var disks: String? {
         ProcessInfo.processInfo.environment["MAGPIE_TEST_QUOTA_DIR"]

@@ -185,9 +185,9 @@ import Testing
         let failure = magpie_punch_hole(folder.path + "/log", 512 << 10) == 0 ? 0 : errno
         if failure == EOPNOTSUPP { try Test.cancel("the temporary directory cannot punch holes") }
         try #require(failure == 0)
-        let reader = LogReader(directory: folder.path)
+        let directory = folder.path
         func read(from place: LogCursor) async throws -> LogChunk {
-            try await awaitBlocking { reader.read(from: .at(place)) }
+            try await awaitBlocking { LogReader(directory: directory).read(from: .at(place)) }
         }
         let first = try await read(from: .beginning)
         #expect(first.hasGap(after: .at(.beginning)))

@@ -4,17 +4,16 @@ import Model
 /// What is wrong with a spec is said before anything is made for it, and told apart: 127 what is
 /// missing, 126 what can't be executed, 125 what this node does not give.
 extension BundleWriter {
-    func check(_ plan: ContainerPlan) throws(ContainerFailure) {
+    /// Checks all but the program, which may be among files that are not unpacked yet.
+    func checkSettings(_ plan: ContainerPlan) throws(ContainerFailure) {
         do {
             try checkAll(plan)
-        } catch let failure as ContainerFailure {
-            throw failure
         } catch {
             throw ContainerFailure(code: 125, message: "\(error)")
         }
     }
 
-    private func checkAll(_ plan: ContainerPlan) throws {
+    private func checkAll(_ plan: ContainerPlan) throws(RunnerError) {
         let (spec, user) = (plan.spec, plan.account.user)
         guard let program = spec.command.first, !program.isEmpty else {
             throw RunnerError("the task has no command")
@@ -32,9 +31,21 @@ extension BundleWriter {
                 "UID or GID \(highest) is outside the task's user namespace (--userns); use an ID "
                     + "below \(Self.usersCount)")
         }
+    }
+
+    /// Checks that the task's user can execute its program.
+    func checkProgram(_ plan: ContainerPlan) throws(ContainerFailure) {
+        let spec = plan.spec
         try BundleWriter.find(
-            program, in: plan.tree, by: user, at: spec.workingDirectory ?? "/",
-            path: BundleWriter.searchPath(spec.environment))
+            spec.command.first ?? "", in: plan.tree, by: plan.account.user,
+            at: spec.workingDirectory ?? "/", path: BundleWriter.searchPath(spec.environment))
+    }
+
+    /// The paths at which a program is looked for, in order.
+    static func candidates(for program: String, at directory: String, path: [String]) -> [String] {
+        program.utf8.contains(UInt8(ascii: "/"))
+            ? [program.hasPrefix("/") ? program : "\(directory)/\(program)"]
+            : path.map { "\($0.hasPrefix("/") ? "" : directory + "/")\($0)/\(program)" }
     }
 
     /// Makes sure that a program is there, and can be executed.
@@ -42,11 +53,9 @@ extension BundleWriter {
         _ program: String, in tree: RootTree, by user: ProcessUser, at directory: String,
         path: [String]
     ) throws(ContainerFailure) {
-        let candidates =
-            program.utf8.contains(UInt8(ascii: "/"))
-            ? [program.hasPrefix("/") ? program : "\(directory)/\(program)"]
-            : path.map { "\($0.hasPrefix("/") ? "" : directory + "/")\($0)/\(program)" }
-        let present = candidates.filter { tree.entry($0) != nil }
+        let present = candidates(for: program, at: directory, path: path).filter {
+            tree.entry($0) != nil
+        }
         guard let found = present.first else {
             throw ContainerFailure(
                 code: 127, message: "\(program): command not found in the container")

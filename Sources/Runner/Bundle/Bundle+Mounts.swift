@@ -11,6 +11,10 @@ extension BundleWriter {
         mounts += plan.hostBinds.map {
             mount($0, "bind", $0, readOnlyBind($0) + ["nosuid", "nodev"])
         }
+        if plan.work != nil {
+            let options = ["rbind", "rw", "nosuid", "nodev"]
+            mounts.append(mount(TaskFiles.directory, "bind", paths.workPin, options))
+        }
         for target in ContainerPlan.tmpfs(of: spec) {
             mounts.removeAll { $0["destination"] as? String == target.target }
             let size = target.sizeBytes.map { ["size=\($0)"] } ?? []

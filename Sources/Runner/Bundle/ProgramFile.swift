@@ -22,17 +22,23 @@ struct ProgramFile {
                     ? nil : ElfHead(bytes: head).problem(of: program, in: tree)
             }
             guard head.starts(with: Array("#!".utf8)) else {
+                let advice = head.contains(0) ? "" : "; a script needs a first line like #!/bin/sh"
                 return Self.kernelKnowsMore
-                    ? nil : "\(program): not an executable for this machine (exec format error)"
+                    ? nil
+                    : "\(program): not an executable for this machine (exec format error)\(advice)"
             }
             let line = head.prefix(ProgramFile.lineSizeBytes).dropFirst(2).prefix {
                 $0 != UInt8(ascii: "\n")
             }
             // The kernel splits at spaces and tabs alone: a carriage return is part of the name.
-            guard let word = line.split(whereSeparator: { $0 == 0x20 || $0 == 0x09 }).first else {
+            let words = line.split { $0 == 0x20 || $0 == 0x09 }
+            guard let word = words.first else {
                 return "\(program): no interpreter after #! (exec format error)"
             }
-            guard word.last != UInt8(ascii: "\r") else {
+            // So it is of the name that env looks up; other interpreters may ignore it in an option.
+            let isEnv = words.count == 2 && word.suffix(4).elementsEqual("/env".utf8)
+            let name = isEnv && words[1].first != UInt8(ascii: "-") ? words[1] : word
+            guard name.last != UInt8(ascii: "\r") else {
                 return "\(program): has Windows (CRLF) line endings; convert it with dos2unix"
             }
             let interpreter = String(decoding: word, as: UTF8.self)

@@ -40,6 +40,10 @@ struct ContainerPaths: Sendable {
     var lower: String { "\(bundle)/lower" }
     /// Where it pins a volume, counted from 0.
     func volume(_ index: Int) -> String { "\(bundle)/volume-\(index)" }
+    /// The task's `/work`; in the layer, so that the layer's disk limit and ID mapping apply.
+    var work: WorkFolder { WorkFolder(directory: "\(layer)/files") }
+    /// Where the launcher pins that folder; it exists only for a container that has one.
+    var workPin: String { "\(bundle)/work" }
     /// Made before the runtime is asked to start the program.
     var startedMark: String { "\(bundle)/started" }
     /// The pipe at which a container that was made waits for its start; the runtime removes it then.
@@ -50,6 +54,8 @@ struct ContainerPaths: Sendable {
     /// Says why the node was about to end the container, if it was: an `EndCause`.
     var endCauseFile: String { "\(bundle)/end-cause" }
     var endedMark: String { "\(log)/ended" }
+    /// The digest of the tree that holds the log, once there is one.
+    var storedLogMark: String { "\(log)/stored" }
     var pidFile: String { "\(bundle)/pid" }
     var monitorPidFile: String { "\(bundle)/conmon.pid" }
     var sandboxFile: String { "\(bundle)/sandbox" }

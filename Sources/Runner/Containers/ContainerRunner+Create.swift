@@ -5,10 +5,11 @@ import Model
 /// Makes a container, up to the point where its program can start. Runs on the container's queue.
 extension ContainerRunner {
     func create(_ id: ContainerID, _ wanted: TaskSpec) {
+        defer { workInputs.forget(id) }
         // One that is there, or was, is not made again: nobody may take its place.
         guard let entry = entry(id), !entry.isCreated, !entry.hasEnded else { return }
         let paths = ContainerPaths(id, configuration)
-        let plan: ContainerPlan
+        var plan: ContainerPlan
         var notes: [String] = []
         do {
             // The log's directory first: whoever asks for the output of what failed finds it empty.
@@ -19,7 +20,11 @@ extension ContainerRunner {
             if spec.options.hasUserNamespace { letThrough(to: paths) }
             // A volume whose network is dead may hang for ever: that, too, holds up nobody else.
             plan = try self.plan(spec, for: id)
-            try bundles.check(plan)
+            if let spec = plan.specWithFiles(of: wanted) {
+                plan = try plan.mountingWork(paths.work, for: spec)
+            }
+            try bundles.checkSettings(plan)
+            if plan.work == nil { try bundles.checkProgram(plan) }
         } catch let failure as ContainerFailure {
             return fail(id, failure)
         } catch ImageTrouble.failed(let failure) {
@@ -27,6 +32,18 @@ extension ContainerRunner {
         } catch {
             return end(id, .vanished("could not create the container: \(error)"))
         }
+        if plan.work != nil {
+            // Large inputs take their time, too.
+            guard let staged = stageFiles(plan, paths) else { return }
+            plan = staged
+        }
+        make(plan, paths, notes: notes)
+    }
+
+    /// Makes a container that has passed its checks, in turn with others.
+    private func make(_ plan: ContainerPlan, _ paths: ContainerPaths, notes: [String]) {
+        let id = paths.id
+        var notes = notes
         guard reserveMemory(of: plan.spec, for: id) else {
             return end(id, .declined(ContainerRunner.memoryInUse))
         }
@@ -34,6 +51,7 @@ extension ContainerRunner {
         defer { creates.signal() }
         let sandbox: Sandbox
         do {
+            if plan.work == nil { try limitLayer(plan.spec, paths) }
             try makeLayer(plan, paths)
             sandbox = try openSandbox(plan.spec, paths)
         } catch let failure as ContainerFailure {
@@ -95,17 +113,25 @@ extension ContainerRunner {
         }
     }
 
-    /// The writable layer; a limit on it comes first, since what is in it inherits the limit.
+    /// Sets the disk limit on the layer while that is empty, since what is made in it inherits the limit.
+    func limitLayer(_ spec: TaskSpec, _ paths: ContainerPaths) throws(ContainerFailure) {
+        guard let bytes = spec.options.diskBytes, quota.isEnforced || !spec.options.isBestEffort
+        else { return }
+        do {
+            let project = try quota.limit(paths.layer, to: bytes, id: paths.id)
+            try Files.write(Array("\(project)".utf8), to: paths.projectFile)
+        } catch {
+            throw ContainerFailure(code: 125, message: "\(error)")
+        }
+    }
+
+    /// The writable layer.
     ///
     /// - Throws: `ContainerFailure` when it may be the task's limit that is in the way, `RunnerError` when
     ///   the node's disk takes nothing in.
     func makeLayer(_ plan: ContainerPlan, _ paths: ContainerPaths) throws {
         let spec = plan.spec
         do {
-            if let bytes = spec.options.diskBytes, quota.isEnforced || !spec.options.isBestEffort {
-                let project = try quota.limit(paths.layer, to: bytes, id: paths.id)
-                try Files.write(Array("\(project)".utf8), to: paths.projectFile)
-            }
             if spec.options.terminal != nil || spec.options.hasInput {
                 let kind: AttachSession.Kind = spec.options.terminal != nil ? .terminal : .stream
                 try Files.write(Array(kind.rawValue.utf8), to: paths.inputMark)

@@ -29,14 +29,26 @@ extension ContainerRunner {
             removeOrphan(ContainerPaths(id, configuration))
         }
         if !trash.isEmpty { sweep.add { [trash] in trash.empty() } }
-        for name in Files.names(in: "\(configuration.dataDirectory)/logs") {
+        adoptLogs(ofContainers: known)
+    }
+
+    /// Takes note of the raw logs, of which `LogExpiry` keeps a bounded number.
+    private func adoptLogs(ofContainers known: Set<ContainerID>) {
+        let directory = "\(configuration.dataDirectory)/logs"
+        var ended: [ContainerID] = []
+        for name in Files.names(in: directory) {
+            if name.hasSuffix(EndedLogs.removedSuffix) {
+                sweep.add { Files.remove("\(directory)/\(name)") }
+            }
             guard let id = ContainerID(name) else { continue }
+            if !known.contains(id) { ended.append(id) }
             // Nobody writes into it any more: whoever reads it learns of its end.
             let mark = ContainerPaths(id, configuration).endedMark
             if !known.contains(id), !Files.exists(mark) { try? Files.write([], to: mark) }
             keepLog(id)
             expectFollowersAgain(of: id)
         }
+        sweep.add { [endedLogs, ended] in endedLogs.add(ended) }
     }
 
     /// Makes the directory in which an ordinary user's node keeps what a reboot wipes out for root, and

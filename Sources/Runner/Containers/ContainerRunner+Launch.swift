@@ -142,8 +142,12 @@ extension ContainerRunner {
             arguments += ["--pin", lower, paths.lower]
             lower = paths.lower
         }
+        arguments += [
+            "--overlay", lower, "\(paths.layer)/upper", "\(paths.layer)/work", paths.rootfs,
+        ]
+        // After the overlay, which gives the layer the ID mapping of a task's own user namespace.
+        if let source = plan.work?.source { arguments += ["--pin", source, paths.workPin] }
         return arguments
-            + ["--overlay", lower, "\(paths.layer)/upper", "\(paths.layer)/work", paths.rootfs]
     }
 
     /// Options that come before the runtime's command.

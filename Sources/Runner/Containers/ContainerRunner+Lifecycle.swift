@@ -204,7 +204,11 @@ extension ContainerRunner {
 
     func removeLayer(_ id: ContainerID) {
         // What is beside it is small, and needed to lift its quota.
-        Files.remove("\(ContainerPaths(id, configuration).layer)/upper")
+        let paths = ContainerPaths(id, configuration)
+        Files.remove("\(paths.layer)/upper")
+        workFolders.change(id) { Files.remove(paths.work.root) }
+        workFolders.discard(upTo: id)
+        workFolders.freeDiskSpace(olderThan: .zero)
     }
 
     func remove(_ id: ContainerID) {
@@ -223,7 +227,7 @@ extension ContainerRunner {
         // In one step: half a bundle would tell a later daemon of another end.
         let isAway = rename(paths.bundle, paths.removedBundle) == 0
         Files.remove(isAway ? paths.removedBundle : paths.bundle)
-        Files.remove(paths.layer)
+        workFolders.change(id) { Files.remove(paths.layer) }
         Files.remove(paths.exitFile)
         watcher?.forget(id)
         tasks.release(id)
@@ -231,6 +235,7 @@ extension ContainerRunner {
         forget(id)
         meter.end(id)
         logChanges.forget(id)
+        endedLogs.add([id])
     }
 
     /// Removes a container's cgroup; returns whether it is gone.
@@ -253,6 +258,8 @@ extension ContainerRunner {
     func removeLog(_ id: ContainerID) {
         for earlier in retainedLogs.remove(upTo: id) { perform(earlier, .removeLog) }
         Files.remove(ContainerPaths(id, configuration).log)
+        endedLogs.forget(id)
+        workFolders.discard(upTo: id)
         if entry(id)?.isCreated == false { forget(id) }
         logChanges.forget(id)
         lock.withLock { logFollowers.forget(id) }

@@ -146,6 +146,7 @@ extension ContainerRunner {
         // What was put off, here or when the images were opened, ends with this process.
         for queue in [sweep, images.sweep] { queue.waitUntilEmpty() }
         Files.remove("\(configuration.dataDirectory)/layers")
+        Files.remove(WorkFolders.keptDirectory(in: configuration.dataDirectory))
         Files.remove(configuration.runDirectory)
     }
 }

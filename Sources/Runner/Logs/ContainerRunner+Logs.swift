@@ -8,21 +8,20 @@ package import Model
 extension ContainerRunner {
     /// Reads a container's log, and waits for output when there is none yet.
     ///
-    /// - Returns: `nil` when there is no such log.
+    /// - Returns: `nil` when there is no such log, or it has expired and is left to its tree.
     package func readLog(
         _ id: ContainerID, from start: LogStart, waitAtMost: Duration
     ) async -> LogChunk? {
-        let reader = LogReader(directory: ContainerPaths(id, configuration).log)
         let clock = ContinuousClock()
         let end = clock.now + waitAtMost
         var start = start
         var begin: LogCursor?
         while true {
             let seen = logChanges.count(of: id)
-            // A container that is being made will have a log.
-            guard reader.exists || entry(id) != nil else { return nil }
             let place = start
-            var chunk = await onThread { [self] in reader.read(from: place, isOver: isOver(id)) }
+            guard var chunk = await onThread({ [self] in readLogOnce(id, from: place) }) else {
+                return nil
+            }
             lock.withLock { logFollowers.read(chunk, of: id, from: place, at: clock.now) }
             // Several looks are one excerpt, as long as nothing is missing between them.
             if let begin, chunk.begin == start.fallback { chunk.begin = begin }
@@ -37,6 +36,15 @@ extension ContainerRunner {
             }
             await logChanges.wait(for: id, since: seen, atMost: end - clock.now)
         }
+    }
+
+    private func readLogOnce(_ id: ContainerID, from start: LogStart) -> LogChunk? {
+        let directory = ContainerPaths(id, configuration).log
+        let chunk = LogReader(directory: directory).read(from: start, isOver: isOver(id))
+        // Checked afterwards, since it may expire meanwhile. One that is being made will have a log.
+        if Files.isDirectory(directory) || entry(id) != nil { return chunk }
+        guard endedLogs.wasEmpty(id) else { return nil }
+        return LogChunk(entries: [], begin: .beginning, next: .beginning, isEnd: true)
     }
 
     /// Whether nothing more will be written into a container's log, also where the disk has not taken
@@ -77,7 +85,7 @@ extension ContainerRunner {
     /// This daemon starts: whoever follows a log comes again, which matters where it may be trimmed.
     func expectFollowersAgain(of id: ContainerID) {
         let reader = LogReader(directory: ContainerPaths(id, configuration).log)
-        let size = LogReader.size(of: "\(reader.directory)/log") ?? 0
+        let size = reader.files.size(of: "log") ?? 0
         let isLarge =
             size > configuration.logSegmentSizeBytesMax || !reader.segments.rotated.isEmpty
         guard isLarge || !reader.hasEnded else { return }
@@ -143,14 +151,16 @@ extension ContainerRunner {
     ///
     /// What somebody has yet to read stays, as long as that has a bound of its own and the disk room.
     func trim(_ id: ContainerID) {
-        let reader = LogReader(directory: ContainerPaths(id, configuration).log)
+        guard !logPacker.isPacking(id) else { return }
+        let directory = ContainerPaths(id, configuration).log
+        let reader = LogReader(directory: directory)
         let segments = reader.segments
         // The one that the monitor writes has its room beside the others, unless it has outgrown that.
-        let size = LogReader.size(of: reader.path(of: segments.current, in: segments)) ?? 0
+        let size = reader.files.size(of: "log") ?? 0
         let isWritten =
             entry(id)?.hasEnded == false && size <= configuration.logSegmentSizeBytesMax
         let files = (segments.rotated + (isWritten ? [] : [segments.current])).map { segment in
-            let path = reader.path(of: segment, in: segments)
+            let path = "\(directory)/\(reader.name(of: segment, in: segments))"
             return (segment: segment, path: path, sizeBytes: LogReader.size(of: path) ?? 0)
         }
         let usual =

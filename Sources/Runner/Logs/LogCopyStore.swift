@@ -35,6 +35,8 @@ package final class LogCopyStore: @unchecked Sendable {
     static let roomBytesMin = 4 << 10
     /// How much all copies of a node hold together unless it is told otherwise, in bytes.
     package static let sizeBytesUsual = 256 << 20
+    /// How many copies are kept; a starting daemon looks at each, and ended tasks stay for days.
+    static let countMax = 8_192
 
     /// Finds what an earlier life has kept.
     package init(directory: String, sizeBytesMax: Int = LogCopyStore.sizeBytesUsual) {
@@ -118,9 +120,11 @@ package final class LogCopyStore: @unchecked Sendable {
     }
 
     private func makeRoom(for id: ContainerID) {
-        guard sizeBytes > sizeBytesMax else { return }
+        guard sizeBytes > sizeBytesMax || copies.count > LogCopyStore.countMax else { return }
+        // Many at a time, so that not every new copy has all of them sorted.
+        let count = LogCopyStore.countMax / 8 * 7
         for (other, _) in copies.sorted(by: { $0.value.use < $1.value.use })
-        where sizeBytes > sizeBytesMax && other != id {
+        where (sizeBytes > sizeBytesMax || copies.count > count) && other != id {
             forget(other)
         }
     }

@@ -11,11 +11,13 @@ extension LogReader {
         var counter = LineCounter(left: count, stream: stream)
         var oldest = LogCursor(segment: segments.current, offset: 0)
         for segment in (segments.rotated + [segments.current]).reversed() {
-            let path = path(of: segment, in: segments)
+            let name = name(of: segment, in: segments)
             // Without a file: the monitor has not opened the newest one yet.
-            guard let size = LogReader.size(of: path) else { continue }
+            guard let size = files.size(of: name) else { continue }
             oldest = LogCursor(segment: segment, offset: 0)
-            if let offset = counter.count(backwardsIn: path, size: size) {
+            if let file = files.open(name),
+                let offset = counter.count(backwardsIn: file, size: size)
+            {
                 return LogCursor(segment: segment, offset: offset)
             }
         }
@@ -28,10 +30,10 @@ extension LogReader {
         var left = LogStart.newestSizeBytes
         var oldest = LogCursor(segment: segments.current, offset: 0)
         for segment in (segments.rotated + [segments.current]).reversed() {
-            let path = path(of: segment, in: segments)
-            guard let size = LogReader.size(of: path) else { continue }
+            let name = name(of: segment, in: segments)
+            guard let size = files.size(of: name) else { continue }
             if size > left {
-                let offset = LogReader.recordBegin(in: path, notBefore: size - left)
+                let offset = recordBegin(in: name, notBefore: size - left)
                 return LogCursor(segment: segment, offset: offset)
             }
             left -= size
@@ -46,13 +48,10 @@ extension LogReader {
         return stat(path, &status) == 0 ? UInt64(status.st_size) : nil
     }
 
-    private static func recordBegin(in path: String, notBefore offset: UInt64) -> UInt64 {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return offset }
-        defer { close(descriptor) }
+    private func recordBegin(in name: String, notBefore offset: UInt64) -> UInt64 {
         // One byte earlier: a record may begin right here.
         let begin = offset > 0 ? offset - 1 : 0
-        let block = Files.read(from: descriptor, offset: begin, limit: blockSizeBytes)
+        let block = files.open(name)?.read(offset: begin, limit: LogReader.blockSizeBytes)
         guard offset > 0, let end = block?.firstIndex(of: UInt8(ascii: "\n")) else {
             return offset
         }
@@ -76,19 +75,14 @@ private struct LineCounter {
     /// Counts the lines of one segment from its end on.
     ///
     /// - Returns: The offset at which the lines begin; `nil` when the segment holds too few.
-    mutating func count(backwardsIn path: String, size: UInt64) -> UInt64? {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return nil }
-        defer { close(descriptor) }
+    mutating func count(backwardsIn file: any LogFile, size: UInt64) -> UInt64? {
         // The bytes of the record whose beginning has not been read yet, and where it ends.
         var head: [UInt8] = []
         var place = size
         while place > 0 {
             let length = min(place, UInt64(LogReader.blockSizeBytes))
             place -= length
-            guard
-                let block = Files.read(from: descriptor, offset: place, limit: Int(length))
-            else { return nil }
+            guard let block = file.read(offset: place, limit: Int(length)) else { return nil }
             // The head of a segment that grew too large is a hole: no record is in it.
             if block.first == 0, block.last == 0 { return nil }
             let bytes = block + head

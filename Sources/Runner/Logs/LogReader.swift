@@ -1,5 +1,3 @@
-import CShims
-import Glibc
 import Model
 
 /// Reads a container's log: segments of lines in the format of Kubernetes.
@@ -7,8 +5,8 @@ import Model
 /// Each line is `TIME STREAM TAG TEXT`; tag `F` ends a line of output, `P` is a part of one.
 /// Rotation renames `log` to `log.N`; a cursor names the segment, so that it outlives rotation.
 /// Reading and rotating need no lock between them: what was rotated under a reading is noticed.
-struct LogReader: Sendable {
-    let directory: String
+struct LogReader {
+    let files: any LogFiles
 
     /// Which segments there are at one moment.
     struct Segments: Equatable {
@@ -23,22 +21,27 @@ struct LogReader: Sendable {
 
     /// Which segments there are now.
     var segments: Segments {
-        let names = Files.names(in: directory)
-        let rotated = names.compactMap { name in
-            name.hasPrefix("log.") ? UInt32(name.dropFirst(4)) : nil
-        }
-        return Segments(rotated: rotated.sorted())
+        Segments(rotated: files.names.compactMap(LogReader.rotatedSegment).sorted())
     }
 
-    /// Whether there is a log at all.
-    var exists: Bool { Files.isDirectory(directory) }
+    /// The size of all segments.
+    var sizeBytes: UInt64 {
+        files.names.filter(LogReader.isSegment).reduce(0) { $0 + (files.size(of: $1) ?? 0) }
+    }
+
+    /// Whether a file of this name is a segment.
+    static func isSegment(_ name: String) -> Bool { name == "log" || rotatedSegment(name) != nil }
+
+    private static func rotatedSegment(_ name: String) -> UInt32? {
+        name.hasPrefix("log.") ? UInt32(name.dropFirst(4)) : nil
+    }
 
     /// Whether the program has ended, and nothing more will be written.
-    var hasEnded: Bool { Files.exists("\(directory)/ended") }
+    var hasEnded: Bool { files.size(of: "ended") != nil }
 
-    /// Where a segment is.
-    func path(of segment: UInt32, in segments: Segments) -> String {
-        segment == segments.current ? "\(directory)/log" : "\(directory)/log.\(segment)"
+    /// The name of a segment's file.
+    func name(of segment: UInt32, in segments: Segments) -> String {
+        segment == segments.current ? "log" : "log.\(segment)"
     }
 
     /// Reads whole records from a start on, as many as fit a chunk.
@@ -64,7 +67,7 @@ struct LogReader: Sendable {
             moveIntoKept(&chunk, segments)
             let isCurrent = chunk.next.segment == segments.current
             let part = records(
-                of: path(of: chunk.next.segment, in: segments), from: chunk.next.offset)
+                of: name(of: chunk.next.segment, in: segments), from: chunk.next.offset)
             // `log` is another segment by now, or the oldest one is gone: look again.
             if isCurrent ? self.segments != segments : part == nil { continue }
             if let part {
@@ -102,7 +105,7 @@ struct LogReader: Sendable {
     private func isStillWritten(
         _ segment: UInt32, _ hasEnded: Bool, _ segments: Segments
     ) -> Bool {
-        segment + 1 == segments.current && !hasEnded && !Files.exists("\(directory)/log")
+        segment + 1 == segments.current && !hasEnded && files.size(of: "log") == nil
     }
 
     // MARK: Records
@@ -118,16 +121,12 @@ struct LogReader: Sendable {
     }
 
     /// - Returns: `nil` when the segment can't be opened.
-    private func records(of path: String, from offset: UInt64) -> Part? {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return nil }
-        defer { close(descriptor) }
+    private func records(of name: String, from offset: UInt64) -> Part? {
+        guard let file = files.open(name) else { return nil }
         var part = Part(begin: offset, end: offset)
-        skipHole(descriptor, &part)
+        skipHole(file, &part)
         let limit = LogChunk.sizeBytesMax / 2
-        guard let bytes = Files.read(from: descriptor, offset: part.begin, limit: limit) else {
-            return nil
-        }
+        guard let bytes = file.read(offset: part.begin, limit: limit) else { return nil }
         var begin = 0
         while let end = bytes[begin...].firstIndex(of: UInt8(ascii: "\n")) {
             let line = bytes[begin..<end]
@@ -144,13 +143,12 @@ struct LogReader: Sendable {
     }
 
     /// The head of a segment that grew too large is a hole: go on after the first whole record.
-    private func skipHole(_ descriptor: Int32, _ part: inout Part) {
-        let data = magpie_data_offset(descriptor, Int64(clamping: part.begin))
-        guard data > Int64(clamping: part.begin) else { return }
-        let block = Files.read(
-            from: descriptor, offset: UInt64(data), limit: LogReader.blockSizeBytes)
+    private func skipHole(_ file: any LogFile, _ part: inout Part) {
+        let data = file.dataOffset(from: part.begin)
+        guard data > part.begin else { return }
+        let block = file.read(offset: data, limit: LogReader.blockSizeBytes)
         let end = block?.firstIndex(of: UInt8(ascii: "\n")) ?? -1
-        part.begin = UInt64(data) + UInt64(end + 1)
+        part.begin = data + UInt64(end + 1)
         part.end = part.begin
     }
 
@@ -166,4 +164,9 @@ struct LogReader: Sendable {
     }
 
     static let blockSizeBytes = 64 << 10
+}
+
+extension LogReader {
+    /// Reads a log in the folder where its monitor writes it.
+    init(directory: String) { self.init(files: LogFolder(directory: directory)) }
 }

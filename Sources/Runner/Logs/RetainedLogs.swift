@@ -28,6 +28,14 @@ final class RetainedLogs: Sendable {
         }
     }
 
+    /// Forgets one attempt's log.
+    func forget(_ id: ContainerID) {
+        tokens.withLock { tokens in
+            let others = tokens[id.task]?.filter { $0 != id.token } ?? []
+            tokens[id.task] = others.isEmpty ? nil : others
+        }
+    }
+
     /// Forgets an attempt's log, and those of earlier attempts of the task; returns the earlier ones.
     func remove(upTo id: ContainerID) -> [ContainerID] {
         tokens.withLock { tokens in

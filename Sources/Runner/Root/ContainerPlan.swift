@@ -12,13 +12,17 @@ struct ContainerPlan {
     /// The files as the task will see them, mounts included.
     let tree: RootTree
     let account: TaskAccount
+    /// The mount at `/work`; `nil` for a task that runs without files.
+    let work: RootTree.Mount?
 
     /// The host name that the task sees.
     var hostname: String { spec.options.hostname ?? "magpie" }
 
-    /// - Throws: `RunnerError` when the root file system does not know the task's user.
+    /// - Throws: `RunnerError` when the root file system does not know the task's user, or `/work`
+    ///   cannot be mounted.
     init(
-        _ spec: TaskSpec, lower: String, hostBinds: [String], volumeSources: [String]
+        _ spec: TaskSpec, lower: String, hostBinds: [String], volumeSources: [String],
+        workSource: String? = nil
     ) throws(RunnerError) {
         self.spec = spec
         self.lower = lower
@@ -27,6 +31,10 @@ struct ContainerPlan {
         var tree = RootTree(lower)
         account = try TaskAccount(spec.options.user, in: tree)
         for path in hostBinds { tree.mount(Files.realPath(path), at: path, isReadOnly: true) }
+        work = try workSource.map { (source) throws(RunnerError) in
+            try ContainerPlan.mountWork(source, in: &tree)
+        }
+        let earlierCount = tree.mounts.count
         for tmpfs in ContainerPlan.tmpfs(of: spec) {
             tree.mount(nil, at: tmpfs.target, isReadOnly: false)
         }
@@ -34,6 +42,40 @@ struct ContainerPlan {
             tree.mount(source, at: volume.target, isReadOnly: volume.isReadOnly)
         }
         self.tree = tree
+        if let top = work?.target,
+            let above = tree.mounts[earlierCount...].first(where: { top.starts(with: $0.target) })
+        {
+            throw RunnerError(
+                "the \(above.source == nil ? "tmpfs" : "volume") at \(Files.path(above.target)) "
+                    + "would hide the task's files in \(TaskFiles.directory); mount it elsewhere")
+        }
+    }
+
+    /// The same container with a folder at `/work`, and with the spec that goes with that.
+    func mountingWork(
+        _ folder: WorkFolder, for spec: TaskSpec
+    ) throws(ContainerFailure) -> ContainerPlan {
+        do {
+            return try ContainerPlan(
+                spec, lower: lower, hostBinds: hostBinds, volumeSources: volumeSources,
+                workSource: Files.realPath(folder.root))
+        } catch {
+            throw ContainerFailure(code: 125, message: "\(error)")
+        }
+    }
+
+    private static func mountWork(
+        _ source: String, in tree: inout RootTree
+    ) throws(RunnerError) -> RootTree.Mount {
+        let path = TaskFiles.directory
+        guard let target = tree.resolve(path), !target.isEmpty,
+            tree.entry(path)?.isDirectory != false
+        else {
+            throw RunnerError(
+                "cannot mount the task's files: \(path) in its root file system is not a directory")
+        }
+        tree.mount(source, at: path, isReadOnly: false)
+        return RootTree.Mount(target: target, source: source, isReadOnly: false)
     }
 
     /// The task's file systems in memory, outer ones first so that they hide no inner ones.

@@ -4,6 +4,8 @@ import Glibc
 package struct DiskSpace: Sendable {
     /// How much can still be written, in bytes.
     package let sizeBytes: UInt64
+    /// The size of the file system, in bytes.
+    let totalSizeBytes: UInt64
     /// How many files can still be made; `nil` where nobody counts them.
     let fileCount: UInt64?
     /// Whether nothing can be changed there, as after an error that ext4 has met.
@@ -25,6 +27,7 @@ package struct DiskSpace: Sendable {
     /// Reads the file system's answer.
     init(_ status: statvfs) {
         sizeBytes = UInt64(status.f_bavail) * UInt64(status.f_frsize)
+        totalSizeBytes = UInt64(status.f_blocks) * UInt64(status.f_frsize)
         // btrfs and others have no fixed number of files, and say 0.
         fileCount = status.f_files == 0 ? nil : UInt64(status.f_favail)
         isReadOnly = UInt64(status.f_flag) & UInt64(ST_RDONLY) != 0

@@ -1,0 +1,77 @@
+import Glibc
+import Model
+import Synchronization
+
+/// The raw logs of removed containers, which it deletes when `LogExpiry` says so.
+final class EndedLogs: Sendable {
+    /// What a log's folder is called while it is deleted.
+    static let removedSuffix = ".removed"
+
+    private let configuration: RunnerConfiguration
+    private let packer: LogPacker
+    private let empty: EmptyLogs
+    private let expiry = Mutex(LogExpiry())
+
+    init(_ configuration: RunnerConfiguration, packer: LogPacker) {
+        self.configuration = configuration
+        self.packer = packer
+        empty = EmptyLogs(directory: "\(configuration.dataDirectory)/empty-logs")
+    }
+
+    /// Takes the logs of containers that are gone.
+    func add(_ ids: [ContainerID]) {
+        let logs = ids.compactMap { id -> LogExpiry.Log? in
+            let paths = ContainerPaths(id, configuration)
+            guard let ended = Files.written(paths.endedMark) ?? Files.written(paths.log) else {
+                return nil
+            }
+            // What is beyond the usual size is trimmed once it was read.
+            let size = min(LogReader(directory: paths.log).sizeBytes, configuration.logSizeBytesMax)
+            return LogExpiry.Log(
+                id: id, ended: ended, sizeBytes: size,
+                isRedundant: size == 0 || Files.exists(paths.storedLogMark))
+        }
+        let sorted = logs.sorted { $0.ended < $1.ended }
+        expiry.withLock { expiry in
+            for log in sorted { expiry.add(log) }
+        }
+    }
+
+    /// A log was removed with its task.
+    func forget(_ id: ContainerID) {
+        expiry.withLock { $0.remove(id) }
+        empty.remove(upTo: id)
+    }
+
+    /// Whether a log that has expired was empty.
+    func wasEmpty(_ id: ContainerID) -> Bool { empty.contains(id) }
+
+    /// Deletes the logs that are due and that nobody reads; blocks.
+    ///
+    /// - Returns: The logs that were deleted.
+    func expire(at now: WallTime, isRead: (ContainerID) -> Bool) -> [ContainerID] {
+        expiry.withLock { $0.takeDue(at: now) }.compactMap { log in
+            let paths = ContainerPaths(log.id, configuration)
+            guard Files.exists(paths.log) else { return nil }
+            var log = log
+            if !isRead(log.id) {
+                // The store may have dropped the tree since.
+                if !log.isRedundant
+                    || (log.sizeBytes == 0 ? empty.add(log.id) : packer.isStored(paths))
+                {
+                    delete(paths.log)
+                    return log.id
+                }
+                log.isRedundant = false
+            }
+            expiry.withLock { [log] in $0.add(log) }
+            return nil
+        }
+    }
+
+    /// In one step: a reader would take part of a log for all of it.
+    private func delete(_ directory: String) {
+        let away = directory + EndedLogs.removedSuffix
+        Files.remove(rename(directory, away) == 0 ? away : directory)
+    }
+}

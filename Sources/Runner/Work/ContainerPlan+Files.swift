@@ -1,0 +1,53 @@
+import Model
+
+/// How a task's files change its command and working directory.
+extension ContainerPlan {
+    /// The spec to run with `/work`; `nil` when the task runs without that folder.
+    ///
+    /// Call it on the plan that has no `/work` yet.
+    ///
+    /// - Parameter wanted: The spec as it was submitted, without the image's defaults.
+    func specWithFiles(of wanted: TaskSpec) -> TaskSpec? {
+        guard let files = wanted.files else { return nil }
+        var spec = self.spec
+        let directory = wanted.workingDirectory ?? TaskFiles.directory
+        spec.workingDirectory = directory
+        guard let name = files.fallbackProgram, let word = wanted.command.first else { return spec }
+        // An image's entrypoint comes before the task's command.
+        let index = spec.command.count - wanted.command.count
+        guard !finds(word, asProgram: index == 0) else { return nil }
+        let sent = "\(TaskFiles.directory)/\(name)"
+        let isSame = word.utf8.contains(slash) && names(of: word, in: directory) == names(of: sent)
+        if !isSame { spec.command[index] = sent }
+        return spec
+    }
+
+    /// A resolved path relative to `/work`; `nil` unless it is below that folder.
+    func pathInWork(_ resolved: [String]) -> [String]? {
+        guard let top = work?.target, resolved.count > top.count, resolved.starts(with: top) else {
+            return nil
+        }
+        return Array(resolved.dropFirst(top.count))
+    }
+
+    private var slash: UInt8 { UInt8(ascii: "/") }
+
+    /// Whether the container has what the first word of the command names.
+    private func finds(_ word: String, asProgram: Bool) -> Bool {
+        let directory = spec.workingDirectory ?? "/"
+        guard asProgram else {
+            return tree.entry(Files.path(names(of: word, in: directory))) != nil
+        }
+        // A folder such as /run is no reason to pass over a program called ./run.
+        let path = BundleWriter.searchPath(spec.environment)
+        return BundleWriter.candidates(for: word, at: directory, path: path).contains {
+            tree.entry($0)?.isFile == true
+        }
+    }
+
+    private func names(of path: String, in directory: String = "/") -> [String] {
+        Files.components(path.utf8.first == slash ? path : "\(directory)/\(path)").filter {
+            $0 != "."
+        }
+    }
+}

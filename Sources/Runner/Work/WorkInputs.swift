@@ -1,0 +1,153 @@
+import FileTrees
+import Model
+import Synchronization
+
+/// Unpacks the inputs of tasks, and decides whose fault it is when that fails.
+final class WorkInputs: Sendable {
+    /// Why a folder was not filled.
+    enum Failure: Error, Hashable {
+        /// The task cannot run: no node would do better, or this one has refused it too often.
+        case task(String)
+        /// This node lacks the room or the blobs for this task, but can run others.
+        case declined(String)
+        /// This node's disk gives errors.
+        case node(String)
+    }
+
+    /// The refusal of one task that fails it, about two minutes after the first.
+    ///
+    /// Refusals do not count as attempts, so a task that fits nowhere would be tried for ever.
+    static let refusalsMax = 8
+    /// For how many tasks refusals are counted; the count that changed longest ago goes first.
+    private static let refusedTasksMax = 4_096
+    /// The disk space that a small file or a folder takes.
+    private static let entrySizeBytes: UInt64 = 4_096
+
+    private let blobs: BlobStore
+    private let dataDirectory: String
+    private let limit = LargeJobLimit()
+    /// The containers that are being created, and whether each was killed meanwhile.
+    private let isKilled = Mutex<[ContainerID: Bool]>([:])
+    private let refusals = Mutex<[(task: TaskID, count: Int)]>([])
+
+    init(blobs: BlobStore, dataDirectory: String) {
+        self.blobs = blobs
+        self.dataDirectory = dataDirectory
+    }
+
+    /// A container with files is about to be created.
+    func expect(_ id: ContainerID) {
+        isKilled.withLock { $0[id] = $0[id] ?? false }
+    }
+
+    /// Stops the unpacking for a container, also if it has yet to begin; from any thread.
+    func abandon(_ id: ContainerID) {
+        isKilled.withLock { if $0[id] != nil { $0[id] = true } }
+    }
+
+    /// A container's creation is over.
+    func forget(_ id: ContainerID) {
+        isKilled.withLock { $0[id] = nil }
+    }
+
+    /// Makes a container's folder, and unpacks the inputs into it for the task's user; blocks.
+    ///
+    /// - Parameters:
+    ///   - folder: Where the files go.
+    ///   - plan: The container's plan.
+    ///   - id: The container.
+    ///   - quotaBytes: The disk limit that is enforced on the folder, if there is one.
+    /// - Throws: `Failure`; part of the files may be left in the folder.
+    func fill(
+        _ folder: WorkFolder, for plan: ContainerPlan, id: ContainerID, quotaBytes: UInt64?
+    ) throws(Failure) {
+        do {
+            try folder.create(for: plan.account.user)
+            guard let inputs = plan.spec.files?.inputs else { return }
+            let reader = try blobs.reader(of: inputs.digest)
+            let tree = try TreeManifest(root: inputs.digest, from: reader).tree
+            try checkRoom(for: tree, quotaBytes: quotaBytes)
+            try unpack(tree, from: reader, into: folder, for: plan.account.user, id: id)
+        } catch {
+            let failure = classify(error, in: folder, hasQuota: quotaBytes != nil)
+            // The node needs the space back before it can record the refusal.
+            if case .declined = failure { Files.remove(folder.directory) }
+            throw counted(failure, of: id.task)
+        }
+    }
+
+    private func unpack(
+        _ tree: FileTree, from reader: TreeReader, into folder: WorkFolder, for user: ProcessUser,
+        id: ContainerID
+    ) throws {
+        var options = UnpackOptions()
+        options.owner = FileOwner(user: user.user, group: user.group)
+        options.baselinePath = folder.baseline
+        options.isCanceled = { [self] in isKilled.withLock { $0[id] == true } }
+        var size = TreeProgress()
+        (size.sizeBytes, size.entryCount) = (tree.sizeBytes, tree.entryCount)
+        try limit.run { ticket in
+            ticket.admit(size, isCanceled: options.isCanceled)
+            try TreeUnpacker.unpack(tree.digest, from: reader, into: folder.root, options: options)
+        }
+    }
+
+    /// Refuses before anything is written, so that other tasks never meet a full disk.
+    private func checkRoom(for tree: FileTree, quotaBytes: UInt64?) throws(Failure) {
+        if let quotaBytes, tree.sizeBytes > quotaBytes {
+            throw .task(
+                "the task's files take \(tree.sizeBytes) bytes, more than its disk limit of "
+                    + "\(quotaBytes) bytes; raise --disk")
+        }
+        guard let disk = DiskSpace(of: dataDirectory) else { return }
+        let needed = max(tree.sizeBytes, tree.entryCount * WorkInputs.entrySizeBytes)
+        let free = disk.sizeBytes - min(disk.sizeBytes, DiskSpace.sizeBytesMin)
+        guard needed <= free else {
+            throw .declined(
+                "not enough disk space on the node: the task's files need \(needed >> 20) MiB, and "
+                    + "\(free >> 20) MiB are available")
+        }
+        if let count = disk.fileCount, tree.entryCount + DiskSpace.fileCountMin > count {
+            throw .declined(
+                "not enough inodes on the node: the task has \(tree.entryCount) files, and the "
+                    + "disk has room for \(count)")
+        }
+    }
+
+    private func classify(_ error: any Error, in folder: WorkFolder, hasQuota: Bool) -> Failure {
+        if let failure = error as? Failure { return failure }
+        let message = "could not unpack the task's files: \(folder.describe(error))"
+        let isQuotaFull = hasQuota && DiskSpace(of: dataDirectory)?.isFull == false
+        let noSpace: Failure = isQuotaFull ? .task(message + "; raise --disk") : .declined(message)
+        if let error = error as? FileTreeError {
+            switch error.code {
+            case .canceled: return .task("the task was stopped while its files were being unpacked")
+            // The store has verified the blobs, so they are the same on every node.
+            case .damaged, .invalidPath, .clash, .limit: return .task(message)
+            case .noSpace: return noSpace
+            case .notFound, .changed, .system: return .node(message)
+            }
+        }
+        switch (error as? BlobError ?? (error as? RunnerError).map { BlobError($0) })?.code {
+        case .some(.noSpace): return noSpace
+        case .some(.notFound), .some(.corrupt), .some(.incomplete): return .declined(message)
+        default: return .node(message)
+        }
+    }
+
+    private func counted(_ failure: Failure, of task: TaskID) -> Failure {
+        switch failure {
+        case .task: return failure
+        case .declined(let message), .node(let message):
+            let count = refusals.withLock { refusals in
+                let known = refusals.firstIndex { $0.task == task }
+                let count = (known.map { refusals.remove(at: $0).count } ?? 0) + 1
+                refusals.append((task, count))
+                if refusals.count > WorkInputs.refusedTasksMax { refusals.removeFirst() }
+                return count
+            }
+            guard count >= WorkInputs.refusalsMax else { return failure }
+            return .task("\(message); gave up after \(count) tries on this node")
+        }
+    }
+}

@@ -1,0 +1,145 @@
+import FileTrees
+import Model
+import Synchronization
+
+/// Why a snapshot of a task's files was not taken.
+package struct SnapshotFailure: Error, Hashable, Sendable {
+    /// The kind of obstacle.
+    package enum Code: Hashable, Sendable {
+        /// The path is not inside `/work`.
+        case invalid
+        /// There is no such path, or the node does not have the task's folder.
+        case notFound
+        /// Too many snapshots are being taken.
+        case overloaded
+        /// The files could not be read or stored.
+        case storage
+    }
+
+    /// The kind of obstacle.
+    package let code: Code
+    /// What failed and why, for people.
+    package let message: String
+
+    init(_ code: Code, _ message: String) {
+        self.code = code
+        self.message = message
+    }
+}
+
+/// Stores files of tasks' folders as trees: the outputs of ended tasks, and snapshots.
+final class WorkOutputs: Sendable {
+    /// How many snapshots are taken at once; more are refused.
+    static let snapshotsMax = 32
+
+    private let blobs: BlobStore
+    private let folders: WorkFolders
+    private let limit: LargeJobLimit
+    private let sizeBytesMax: UInt64
+    private let snapshots = BlockingQueue(width: WorkOutputs.snapshotsMax)
+    private let snapshotCount = Mutex(0)
+
+    init(blobs: BlobStore, folders: WorkFolders, limit: LargeJobLimit, dataDirectory: String) {
+        self.blobs = blobs
+        self.folders = folders
+        self.limit = limit
+        // It takes sparse files to exceed the disk's size, and packing those could take hours.
+        let diskBytes = DiskSpace(of: dataDirectory)?.totalSizeBytes ?? 0
+        sizeBytesMax = min(TreeLimits.sizeBytesMax, diskBytes == 0 ? .max : diskBytes)
+    }
+
+    /// Stores the outputs of a container that ran with `/work`; blocks, and can be repeated.
+    ///
+    /// If that fails, the folder is kept for snapshots.
+    func store(_ id: ContainerID, _ files: TaskFiles) -> AttemptOutputs {
+        let outputs = folders.read(id) { folder in
+            do {
+                return try folder.isReady ? store(folder, files) : storeAgain(folder)
+            } catch {
+                return AttemptOutputs(failure: folder.describe(error))
+            }
+        }
+        if outputs.failure != nil { folders.keep(id) }
+        return outputs
+    }
+
+    private func store(_ folder: WorkFolder, _ files: TaskFiles) throws -> AttemptOutputs {
+        let tree = try store(try folder.outputs(of: files), of: folder, unlessEmpty: true)
+        let outputs = AttemptOutputs(files: tree.entryCount == 0 ? nil : tree)
+        folder.record(outputs)
+        return outputs
+    }
+
+    /// The folder was removed for its space, but its outputs may be in the store.
+    private func storeAgain(_ folder: WorkFolder) throws -> AttemptOutputs {
+        guard let outputs = folder.result else {
+            throw RunnerError("the task's files were removed because the node's disk was full")
+        }
+        if let tree = outputs.files { try blobs.writer(for: .outputs).commit(tree) }
+        return outputs
+    }
+
+    private func store(
+        _ selection: PackSelection, of folder: WorkFolder, unlessEmpty: Bool
+    ) throws -> FileTree {
+        try limit.run { ticket in
+            let writer = blobs.writer(for: .outputs)
+            let tree = try folder.pack(
+                selection, into: writer, sizeBytesMax: sizeBytesMax, ticket: ticket)
+            if tree.entryCount > 0 || !unlessEmpty { try writer.commit(tree) }
+            return tree
+        }
+    }
+
+    // MARK: Snapshots
+
+    /// Stores what is at or below a path, or without one the outputs so far; returns at once.
+    func snapshot(
+        _ id: ContainerID, _ files: TaskFiles, path: String?,
+        _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
+    ) {
+        let isAdmitted = snapshotCount.withLock { count in
+            guard count < WorkOutputs.snapshotsMax else { return false }
+            count += 1
+            return true
+        }
+        guard isAdmitted else {
+            let message =
+                "the task's node is taking \(WorkOutputs.snapshotsMax) snapshots already; try "
+                + "again later"
+            return handler(.failure(SnapshotFailure(.overloaded, message)))
+        }
+        snapshots.add { [self] in
+            let result = folders.read(id) { snapshot(of: $0, files, path: path) }
+            snapshotCount.withLock { $0 -= 1 }
+            handler(result)
+        }
+    }
+
+    private func snapshot(
+        of folder: WorkFolder, _ files: TaskFiles, path: String?
+    ) -> Result<FileTree, SnapshotFailure> {
+        guard folder.isReady else {
+            let message = "the task has no \(TaskFiles.directory) folder on its node"
+            return .failure(SnapshotFailure(.notFound, message))
+        }
+        let wanted: TreePath?
+        do {
+            wanted = try path.map { try TreePath($0) }
+        } catch {
+            return .failure(SnapshotFailure(.invalid, "\(error)"))
+        }
+        do {
+            let selection = try wanted.map { PackSelection.below($0) } ?? folder.outputs(of: files)
+            let mustExist = wanted?.isRoot == false
+            let tree = try store(selection, of: folder, unlessEmpty: mustExist)
+            guard let wanted, mustExist, tree.entryCount == 0 else { return .success(tree) }
+            let message = "\(wanted): no such file or folder in the task's \(TaskFiles.directory)"
+            return .failure(SnapshotFailure(.notFound, message))
+        } catch {
+            let isMissing = (error as? FileTreeError)?.code == .notFound
+            let message = "could not copy the task's files: \(folder.describe(error))"
+            return .failure(SnapshotFailure(isMissing ? .notFound : .storage, message))
+        }
+    }
+}

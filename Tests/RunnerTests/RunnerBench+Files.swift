@@ -1,0 +1,87 @@
+import FileTrees
+import Foundation
+import Glibc
+import Model
+import Testing
+
+@testable import Runner
+
+/// Files in and out of containers, as the daemon asks for them.
+extension RunnerBench {
+    var blobs: BlobStore { runner.images.blobs }
+
+    /// Stores what a shell script makes in an empty folder.
+    func upload(_ script: String) throws -> FileTree {
+        let source = "\(folder)/upload"
+        try Files.makeDirectory(source)
+        defer { Files.remove(source) }
+        let result = try Spawner.run("/bin/sh", ["-ec", "cd '\(source)'; umask 022\n\(script)"])
+        guard result.code == 0 else { throw Timeout(description: result.output) }
+        let writer = blobs.writer(for: .outputs)
+        let tree = try TreePacker.pack([PackSource(path: source)], into: writer).tree
+        try writer.commit(tree)
+        return tree
+    }
+
+    /// A task that runs a script among these inputs.
+    func task(_ script: String, inputs: FileTree? = nil, downloads: [String] = []) -> TaskSpec {
+        var spec = TaskSpec.uncapped("sh", "-ec", script)
+        spec.files = TaskFiles(inputs: inputs, downloads: downloads)
+        return spec
+    }
+
+    func storeOutputs(_ id: ContainerID, _ files: TaskFiles?) async throws -> AttemptOutputs {
+        let outputs: AttemptOutputs? = await awaitCallback { done in
+            runner.storeOutputs(of: id, files) { done($0) }
+        }
+        return try #require(outputs)
+    }
+
+    func snapshot(_ id: ContainerID, _ path: String?) async throws -> FileTree {
+        let result: Result<FileTree, SnapshotFailure>? = await awaitCallback { done in
+            runner.snapshot(of: id, TaskFiles(inputs: nil), path: path) { done($0) }
+        }
+        return try #require(result).get()
+    }
+
+    /// Runs a task that must succeed, and stores its outputs.
+    func complete(
+        _ spec: TaskSpec
+    ) async throws -> (id: ContainerID, text: String, outputs: AttemptOutputs) {
+        let id = newID()
+        let end = try await finish(id, spec)
+        let text = await log(id).map(\.text).joined()
+        guard end == .exited(ExitStatus(code: 0)) else {
+            throw Timeout(description: "\(spec.command): \(end) \(text)")
+        }
+        return (id, text, try await storeOutputs(id, spec.files))
+    }
+
+    /// Performs a command, and waits until it is done.
+    func settle(_ id: ContainerID, _ command: ContainerCommand) {
+        let queue = runner.queue(of: id)
+        runner.perform(id, command)
+        queue.sync {}
+    }
+
+    /// A tree's entries: `folder/`, `file=content` and `link->target`.
+    func listing(_ tree: FileTree?) throws -> [String] {
+        guard let tree else { return [] }
+        let reader = try blobs.reader(of: tree.digest)
+        let manifest = try TreeManifest(root: tree.digest, from: reader)
+        var entries: [TreeEntry] = []
+        try manifest.forEachEntry(from: reader) { entries.append($0) }
+        return try entries.map { entry in
+            if entry.kind == .folder { return "\(entry.path)/" }
+            var bytes = entry.linkTarget
+            if entry.kind == .file {
+                try manifest.readFile(entry.path, from: reader) {
+                    bytes += $0.filter { $0 != UInt8(ascii: "\n") }
+                    return true
+                }
+            }
+            let sign = entry.kind == .file ? "=" : "->"
+            return "\(entry.path)\(sign)\(String(decoding: bytes, as: UTF8.self))"
+        }
+    }
+}

@@ -1,0 +1,175 @@
+import FileTrees
+import Foundation
+import Glibc
+import Model
+import Testing
+
+@testable import Runner
+
+/// What a task finds in `/work`, and how its creation fails.
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
+struct WorkInputTests {
+    private static let job = #"printf '#!/bin/sh\necho sent $0 $PWD\n' >job; chmod 755 job"#
+
+    /// An image that borrows the host's `/usr`, with a program in its working directory.
+    private func inImage(_ spec: TaskSpec, _ bench: RunnerBench, _ settings: String) async throws
+        -> TaskSpec
+    {
+        let files = try ImageBench()
+        try files.shell(
+            #"""
+            umask 022; mkdir -p root/etc root/usr root/app; cd root
+            for name in bin lib lib64; do ln -s usr/$name $name; done
+            echo fox:x:4242:4343::/:/bin/sh >etc/passwd
+            printf '#!/bin/sh\necho image $0 $PWD\n' >app/server; chmod 755 app/server
+            tar cf ../layer .
+            """#)
+        let layout = try files.layout(
+            "layout", layers: [Files.read(files.path + "/layer") ?? []],
+            configuration: #"{"WorkingDir":"/app"\#(settings)}"#)
+        let image = try await bench.runner.images.import(layout, as: imageName("box"))
+        var spec = spec
+        spec.rootfs = .image(try imageName("box"), image)
+        spec.volumes = [VolumeMount(source: "/usr", target: "/usr", isReadOnly: true)]
+        return withExtendedLifetime(files) { spec }
+    }
+
+    @Test func `the files belong to the task's user, who can write among them`() async throws {
+        try await RunnerBench.run { bench in
+            let base = bench.task(
+                "pwd; stat -c %u:%g . d d/f l | uniq; echo b >>d/f; echo c >new",
+                inputs: try bench.upload("mkdir -m 700 d; echo a >d/f; ln -s d/f l; echo k >kept"))
+            var rows = [(spec: base, owner: "0:0")]
+            func add(_ spec: TaskSpec, _ owner: String, _ change: (inout ContainerOptions) -> Void)
+            {
+                var spec = spec
+                change(&spec.options)
+                rows.append((spec, owner))
+            }
+            add(base, "0:0") { $0.isRootReadOnly = true }
+            let image = try await inImage(base, bench, #","User":"fox""#)
+            if RootlessUser.current?.hasOtherUsers != false {
+                add(base, "77:88") { $0.user = "77:88" }
+                add(image, "4242:4343") { _ in }
+            }
+            if RootlessUser.current == nil {
+                add(base, "0:0") { $0.hasUserNamespace = true }
+                add(image, "4242:4343") { $0.hasUserNamespace = true }
+            }
+            for row in rows {
+                let (_, text, outputs) = try await bench.complete(row.spec)
+                #expect(text == "/work\n\(row.owner)\n")
+                #expect(try bench.listing(outputs.files) == ["d/", "d/f=ab", "new=c"])
+            }
+        }
+    }
+
+    @Test func `mounts below work are usable and no outputs, and none may hide it`() async throws {
+        try await RunnerBench.run { bench in
+            let source = bench.folder + "/allowed"
+            try Files.makeDirectory(source, mode: 0o755)
+            chmod(source, 0o777)
+            var spec = bench.task(
+                "pwd; echo v >../a/v/f; echo t >../b/t/f; echo o >../a/own",
+                inputs: try bench.upload("ln -s . self"))
+            if RootlessUser.current?.hasOtherUsers != false { spec.options.user = "77" }
+            spec.workingDirectory = "/work/start"
+            spec.volumes = [VolumeMount(source: source, target: "/work/a/v", isReadOnly: false)]
+            spec.options.tmpfs = [TmpfsMount(target: "/work/self/b/t")]
+            let (_, text, outputs) = try await bench.complete(spec)
+            #expect(text == "/work/start\n" && Files.text(source + "/f") == "v")
+            #expect(try bench.listing(outputs.files) == ["a/", "a/own=o", "start/"])
+            for target in ["/work", "/work/self"] {
+                spec.options.tmpfs = [TmpfsMount(target: target)]
+                let failure = try await bench.failure(spec)
+                #expect(failure.code == 125 && failure.message.contains("would hide"))
+            }
+        }
+    }
+
+    @Test func `a program among the files that cannot run says why`() async throws {
+        try await RunnerBench.run { bench in
+            let inputs = try bench.upload(
+                #"""
+                printf '#!/bin/sh\r\n' >dos; printf '#!/usr/bin/env sh\r\n' >env
+                printf '#!/bin/none\n' >lost; chmod 755 *; printf '#!/bin/sh\n' >plain
+                """#)
+            let rows: [(String, Int32, String)] = [
+                ("./none", 127, "not found"), ("./plain", 126, "no execute permission"),
+                ("./dos", 126, "CRLF"), ("./env", 126, "CRLF"), ("./lost", 126, "/bin/none"),
+            ]
+            for (program, code, words) in rows {
+                var spec = bench.task("", inputs: inputs, downloads: ["*"])
+                spec.command = [program]
+                let id = bench.newID()
+                let end = try await bench.finish(id, spec)
+                guard case .failed(let failure) = end else { throw RunnerError("\(end)") }
+                #expect(failure.code == code && failure.message.contains(words), "\(failure)")
+                #expect(try await bench.storeOutputs(id, spec.files).isEmpty)
+            }
+        }
+    }
+
+    @Test func `a program that was sent along runs only if the container lacks it`() async throws {
+        try await RunnerBench.run { bench in
+            var base = bench.task("")
+            base.files = TaskFiles(inputs: try bench.upload(Self.job), fallbackProgram: "job")
+            var elsewhere = base
+            elsewhere.workingDirectory = "/tmp"
+            let image = try await inImage(base, bench, "")
+            let shell = try await inImage(base, bench, #","Entrypoint":["sh"]"#)
+            let rows: [(TaskSpec, String, String)] = [
+                (base, "./job", "sent ./job /work"), (base, "../x/job", "sent /work/job /work"),
+                (base, "./tmp", "sent /work/job /work"), (base, "./bin/pwd", "/"),
+                (elsewhere, "./job", "sent /work/job /tmp"),
+                (image, "./server", "image ./server /app"), (image, "./job", "sent ./job /work"),
+                (shell, "./server", "image ./server /app"), (shell, "./job", "sent ./job /work"),
+            ]
+            for (var spec, word, expected) in rows {
+                spec.command = [word]
+                let (id, text, outputs) = try await bench.complete(spec)
+                #expect(text == expected + "\n")
+                #expect(outputs.files == nil && outputs.failure == nil)
+                #expect(Files.exists(bench.paths(id).work.root) == expected.hasPrefix("sent"))
+            }
+        }
+    }
+
+    @Test func `inputs that are missing or do not fit are declined, but not for ever`() async throws
+    {
+        try await RunnerBench.onDisk(with: "size=80m") { disk in
+            try await RunnerBench.run(in: disk) { bench in
+                let absent = FileTree(digest: BlobDigest(hashing: [1]), sizeBytes: 1, entryCount: 1)
+                let large = try bench.upload("truncate -s 20M large")
+                for (inputs, words) in [(absent, "unpack"), (large, "not enough disk space")] {
+                    let task = bench.newID().task
+                    for count in 1...WorkInputs.refusalsMax {
+                        let id = ContainerID(task: task, token: bench.newID().token)
+                        let end = try await bench.finish(id, bench.task("", inputs: inputs))
+                        let kind = count < WorkInputs.refusalsMax ? "declined" : "failed"
+                        #expect("\(end)".hasPrefix(kind) && "\(end)".contains(words), "\(end)")
+                    }
+                }
+            }
+        }
+    }
+
+    @Test func `a kill abandons the unpacking`() async throws {
+        try await RunnerBench.run { bench in
+            let spec = bench.task("", inputs: try bench.upload("touch a b"))
+            let id = bench.newID()
+            let queue = bench.runner.queue(of: id)
+            queue.suspend()
+            bench.runner.perform(id, .create(spec))
+            bench.runner.perform(id, .kill)
+            // A creation that hangs does not hold up the answer.
+            let outputs = try? await bench.storeOutputs(id, spec.files)
+            queue.resume()
+            #expect(outputs?.isEmpty == true)
+            #expect("\(try await bench.end(of: id))".contains("being unpacked"))
+            #expect(Files.names(in: bench.paths(id).work.root).isEmpty)
+        }
+    }
+}
