@@ -5,6 +5,7 @@ package enum ClusterDecoders {
     /// One line for each; new ones go here.
     package static let all: [ByteDecoder] = [
         ByteDecoder(AttemptRow.self),
+        ByteDecoder(BlobMessage.self),
         ByteDecoder(DotPage.self),
         ByteDecoder(ImageCatalog.Row.self),
         ByteDecoder(PushReach.self),

@@ -15,7 +15,8 @@ package import Model
 /// A task's way through them:
 ///
 ///     client ─submit─▶ writes ─▶ table ─changed─▶ scheduler ─acquire─▶ lock ─granted─▶ supervisor
-///     container ─exited─▶ supervisor ─▶ table (row), lock (close) ─closed─▶ table (outcome)
+///     container ─exited─▶ supervisor ─▶ store (outputs), table (row), trees (copy), lock (close)
+///     lock ─closed─▶ table (outcome)
 package struct Node: Sendable {
     /// What its operator set.
     package let configuration: NodeConfiguration
@@ -33,6 +34,9 @@ package struct Node: Sendable {
     var writes: PendingWrites
     var queries: TaskQueries
     var logs: LogService
+    var trees: TreeService
+    var snapshots: Snapshots
+    var features: FeatureGate
     var lifecycle: Lifecycle
     var admin: ClusterAdmin
     var warnings: OperatorWarnings
@@ -72,8 +76,7 @@ package struct Node: Sendable {
         }
         images = ImageReplica(node: id, restored: boot.image, seed: random.next(), at: now)
         scheduler = Scheduler(node: id, configuration: configuration)
-        supervisor = ContainerSupervisor(
-            inheriting: boot.containers, mutation: configuration.mutation)
+        supervisor = ContainerSupervisor(inheriting: boot.containers, configuration)
         lease = LeaseKeeper(
             node: id, mayRunElsewhere: LockNode.isElsewhere(boot.image, boot.machine))
         writes = PendingWrites(ackWait: configuration.ackWait)
@@ -84,7 +87,11 @@ package struct Node: Sendable {
         warnings = OperatorWarnings(node: id, configuration: configuration, isCopy: isCopy)
         clock = NodeClock(boot.wallTime, at: now)
         queryCounter = QueryCounter(using: &random)
+        trees = TreeService(configuration, table, counter: queryCounter)
+        snapshots = Snapshots(node: id, timing: BlobTiming(profile: configuration.profile))
+        features = FeatureGate(level: configuration.features, restored: boot.image)
         self.random = random
+        membership.requiredFeatures = trees.index.requiredFeatures
     }
 
     /// Takes in one event; hands every effect to `emit`, in the order in which to perform them.
@@ -130,7 +137,8 @@ package struct Node: Sendable {
             serve(request, id, at: now, emit: emit)
         case .image(let event):
             images(.store(event), at: now, emit: emit)
-        case .blobs: break
+        case .blobs(let event):
+            blobs(event, at: now, emit: emit)
         case .measured(let id, let sample):
             perform(queries.measured(id, sample), at: now, emit: emit)
         case .called(let id, let answer):
@@ -175,6 +183,8 @@ package struct Node: Sendable {
         case .ackWaitEnded(let task): writes.ackWaitEnded(task, at: now)
         case .queries(let timer): queries.expired(timer, membership)
         case .logs(let timer): logs.expired(timer, table, membership, &queryCounter, at: now)
+        case .trees(let timer): trees.expired(timer, at: now)
+        case .snapshot(let id): snapshots.expired(id, membership, at: now)
         case .lifecycle(let timer): lifecycle.expired(timer, table, lock, membership)
         case .admin(let timer): admin.expired(timer, membership, lock)
         }
@@ -232,10 +242,12 @@ package struct Node: Sendable {
         let peers = membership.reachablePeers
         scheduler.peersChanged(peers)
         table(.peers(peers), at: now, emit: emit)
+        shareFeatures(peers, at: now, emit: emit)
         for container in supervisor.beginAdoption() {
             let actions = supervisor.adopt(container, executionContext(at: now), table, membership)
             perform(actions, at: now, emit: emit)
         }
+        perform(supervisor.resumeCopies(executionContext(at: now), table), at: now, emit: emit)
         supervisor.endAdoption()
         perform(lease.armGuardIfSafe(supervisor), at: now, emit: emit)
         reconsiderOpenTasks(at: now, emit: emit)
@@ -265,7 +277,9 @@ package struct Node: Sendable {
     /// Takes the next steps of leaving, once neither this node nor the lock knows of a claim.
     private mutating func continueLeaving(at now: Instant, emit: (NodeEffect) -> Void) {
         guard supervisor.isEmpty, !scheduler.stealer.isAsking, !lock.hasClaims else { return }
-        perform(lifecycle.startHandover(table, at: now), at: now, emit: emit)
+        perform(trees.startHandover(at: now), at: now, emit: emit)
+        guard trees.repair.isHandoverOver else { return }
+        perform(lifecycle.startHandover(table, trees, membership, at: now), at: now, emit: emit)
         perform(lifecycle.finishHandover(table, membership, at: now), at: now, emit: emit)
     }
 }

@@ -46,6 +46,13 @@ extension Membership {
         table.forEach { body($0.id, $0.state, $0.stateSince, $0.metadata.labels) }
     }
 
+    /// The members that announce a lower feature level, in order of their IDs.
+    package func members(below level: FeatureLevel) -> [MemberInfo] {
+        var found: [MemberInfo] = []
+        table.forEach { if $0.metadata.features < level { found.append($0.info) } }
+        return found
+    }
+
     /// What is known about one member.
     package func member(_ node: NodeID) -> MemberInfo? { table[node]?.info }
 

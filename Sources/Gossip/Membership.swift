@@ -34,6 +34,9 @@ package struct Membership: Sendable {
     var disseminator = Disseminator()
     var antiEntropy: AntiEntropy
 
+    /// The lowest feature level with which this node admits a new member.
+    package var requiredFeatures = FeatureLevel.initial
+
     /// Whether the node is silent for good: it is a duplicate, is evicted, has lost its key, or has failed.
     private(set) var isStopped = false
 

@@ -233,6 +233,7 @@ final class VirtualNetwork {
         case .joinRefused(let refusal): machines[number].notes.refusal = refusal
         case .joinUnreachable: machines[number].notes.isUnreachable = true
         case .dropped(let reason): machines[number].notes.dropped[reason, default: 0] += 1
+        case .olderJoinerRefused: break
         case .cloneRefused(let address): machines[number].notes.clonesRefused.append(address)
         case .refusedAsClone(let address, _): machines[number].notes.elder = address
         case .left: machines[number].notes.hasLeft = true

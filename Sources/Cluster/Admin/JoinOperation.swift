@@ -95,6 +95,10 @@ extension Refusal {
                 .overloaded,
                 "the cluster has admitted its limit of \(Membership.admittedMax) nodes, former "
                     + "members included; start a new cluster (Docs/Internals/Membership.md)")
+        case .olderVersion:
+            self.init(
+                .conflict,
+                "the cluster has tasks that this version does not support; upgrade this node")
         case .malformed:
             self.init(.invalid, "the seed could not decode this node's join request")
         }

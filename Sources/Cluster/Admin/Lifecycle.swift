@@ -4,8 +4,8 @@ import Model
 
 /// The node's own course: starting, active, draining, leaving, or stopped for good.
 ///
-/// Leaving has four steps: hand back all claims, wait until peers have every unfinished task, leave
-/// the lock's voters, and tell the members. If a step times out, the node stays.
+/// Leaving has five steps: hand back all claims, copy the file trees, wait until peers have every
+/// unfinished task, leave the lock's voters, and tell the members. If a step fails, the node stays.
 struct Lifecycle: Sendable {
     /// What the node is doing.
     enum Phase: Hashable {
@@ -96,6 +96,11 @@ struct Lifecycle: Sendable {
         if case .leaving = phase { !hasHandedOver } else { false }
     }
 
+    /// Whether the node's disk is about to be lost to the cluster.
+    var isDeparting: Bool {
+        if case .leaving = phase { true } else { hasHandedOver || phase == .evicted }
+    }
+
     /// Starts to leave, by handing back all claims.
     mutating func leave(
         for request: RequestID, hasSession: Bool, _ table: TableReplica, _ membership: Membership
@@ -111,11 +116,24 @@ struct Lifecycle: Sendable {
         return [.endAllContainers(because: .handedBack)]
     }
 
-    /// The node holds no claim any more: the table checks that peers have all unfinished tasks.
-    func startHandover(_ table: TableReplica, at now: Instant) -> [Action] {
+    /// Claims and file trees are handed over: the table checks that peers have all unfinished tasks.
+    func startHandover(
+        _ table: TableReplica, _ trees: TreeService, _ membership: Membership, at now: Instant
+    ) -> [Action] {
         guard case .leaving(let request) = phase, !table.isHandingOver else { return [] }
+        let unshared = membership.isLastMember ? [] : trees.unshared
+        guard !unshared.contains(where: \.isPinned) else {
+            return [.abortLeave, .refuse(request, Lifecycle.onlyCopyOfFiles)]
+        }
         let due = now + Lifecycle.handoverWait
-        return [.timer(.lifecycle(.handover(request)), due: due), .table(.handOver)]
+        let actions: [Action] = [
+            .timer(.lifecycle(.handover(request)), due: due), .table(.handOver),
+        ]
+        guard !unshared.isEmpty else { return actions }
+        let text =
+            "no other node has taken \(unshared.count) stored inputs, outputs or logs of ended "
+            + "tasks; they are lost when this node has left"
+        return [.notice(.warning, text)] + actions
     }
 
     /// Leaves the lock's voters once peers have everything.
@@ -169,6 +187,11 @@ struct Lifecycle: Sendable {
                 + "again when other nodes are reachable, or cancel those tasks (to abandon them "
                 + "with the node, stop its daemon instead)")
     }
+
+    private static let onlyCopyOfFiles = Refusal(
+        .conflict,
+        "this node can't leave: it may have the only copy of the files of unfinished tasks; try "
+            + "again when another node is reachable and has disk space, or cancel those tasks")
 
     private static let noQuorum = Refusal(
         .unavailable,

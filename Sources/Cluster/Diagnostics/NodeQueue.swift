@@ -38,3 +38,19 @@ extension TableReplica {
         ]
     }
 }
+
+extension TreeService {
+    /// What waits for file trees, beside its bound.
+    var queues: [NodeQueue] {
+        [
+            NodeQueue(
+                name: "fetches of trees", count: fetches.count, countMax: FetchQueue.countMax),
+            NodeQueue(
+                name: "waits for copies of trees", count: copies.count,
+                countMax: TreeCopies.countMax),
+            NodeQueue(
+                name: "searches for trees", count: searches.count,
+                countMax: TreeSearches.countMax + 2 * FetchQueue.countMax),
+        ]
+    }
+}

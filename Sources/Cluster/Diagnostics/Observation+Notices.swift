@@ -11,6 +11,13 @@ extension Observation {
                 + "daemon, or have it join again with an empty --data-dir")
     }
 
+    static func olderJoinerRefused(_ name: String) -> Observation {
+        .notice(
+            .warning,
+            "node \(name) may not join: it runs an older version, and the cluster has tasks with "
+                + "files; upgrade that node, then join again")
+    }
+
     static func damagedRows(_ count: Int) -> Observation {
         .notice(
             .warning,

@@ -14,6 +14,8 @@ package enum PacketInspection {
         case .table(let bytes): return "table \(describe(table: Array(bytes)))"
         case .lock(let bytes): return "lock \(LockInspection.describe(Array(bytes)))"
         case .image(let bytes): return "image, \(bytes.count) bytes"
+        case .blobs(let bytes):
+            return (try? BlobMessage(decoding: Array(bytes))).map { "blobs \($0)" } ?? "unreadable"
         case .logQuery(let query): return "log query of \(query.container)"
         case .logAnswer(let read, _): return "log answer \(read.value)"
         case .logCopy(let id, let chunk):

@@ -53,6 +53,7 @@ struct PlacementReport {
         guard member.state == .alive else { return "the node \(member.state.predicate)" }
         let obstacle =
             ineligibility(of: member).map { "the node \($0)" } ?? missingImage(on: member.id)
+            ?? MissingInputs.obstacle(to: record)
         if let quorumLoss {
             return obstacle.map { "\(quorumLoss); also, \($0)" } ?? quorumLoss.description
         }
@@ -91,11 +92,16 @@ struct PlacementReport {
 
     /// What the reachable holder is doing with the task.
     private func progress(on holder: NodeID) -> String {
-        guard record.state == .claimed, case .image(let name, _) = record.spec.rootfs else {
-            return "the node has the task"
+        if record.latestAttempt?.isStoringOutputs == true {
+            return "the program has exited, and the node is storing its outputs"
         }
-        guard let missing = missingImage(on: holder) else {
-            return "the node has the task, and is fetching or unpacking the image \(name)"
+        var needs: [String] = []
+        if case .image(let name, _) = record.spec.rootfs { needs.append("the image \(name)") }
+        if record.spec.files?.inputs != nil { needs.append("the input files") }
+        guard record.state == .claimed, !needs.isEmpty else { return "the node has the task" }
+        guard let missing = missingImage(on: holder) ?? MissingInputs.obstacle(to: record) else {
+            return "the node has the task, and is fetching or unpacking "
+                + needs.joined(separator: " and ")
         }
         return "the node has the task, and is retrying; \(missing)"
     }

@@ -34,21 +34,24 @@ enum StatusReport {
     ) -> TaskStatus {
         let attempt = record.latestAttempt
         let isQueued = record.state == .queued
+        let (reason, outputs) = AttemptOutputs.split(
+            record.outcome?.reason ?? attempt?.reason ?? "")
         var status = TaskStatus(
             id: record.id, state: record.state, spec: record.spec,
             node: isQueued ? nil : attempt?.node,
             nodeName: isQueued ? nil : attempt.flatMap { membership.member($0.node)?.name },
-            exit: record.outcome?.exit ?? (isQueued ? nil : attempt?.exit),
+            exit: record.outcome?.exit ?? (isQueued ? nil : attempt?.reportedExit),
             attempt: attempt.map { Int($0.count.used) } ?? 0, token: attempt?.token,
             isCancelRequested: record.isCancelRequested,
             isUnconfirmed: record.state.isTerminal && record.outcome == nil,
             submitted: record.submitted, started: attempt?.started,
             ended: attempt?.ended ?? record.closed,
-            reason: record.outcome?.reason ?? attempt?.reason ?? "")
+            reason: reason)
         // A note about limits is only in the row.
         if status.reason.isEmpty, let attempt, attempt.phase != .lost {
-            status.reason = attempt.reason
+            status.reason = AttemptOutputs.split(attempt.reason).text
         }
+        if status.state.isTerminal { status.outputs = outputs }
         status.usage = attempt?.usage
         status.attempts = record.attempts.map { self.attempt($0, of: record, membership) }
         status.waitsFor =
@@ -90,9 +93,16 @@ enum StatusReport {
         return AttemptStatus(
             number: Int(row.count.used), token: row.token, node: row.node,
             nodeName: membership.member(row.node)?.name, phase: isOvertaken ? .lost : row.phase,
-            exit: row.exit, claimed: row.claimed, started: row.started, ended: row.ended,
-            reason: isOvertaken ? "its node was lost before it reported an exit" : row.reason)
+            exit: row.reportedExit, claimed: row.claimed, started: row.started, ended: row.ended,
+            reason: isOvertaken
+                ? "its node was lost before it reported an exit"
+                : AttemptOutputs.split(row.reason).text)
     }
+}
+
+extension AttemptRow {
+    /// The exit as clients see it: not before the outputs that go with it.
+    fileprivate var reportedExit: ExitStatus? { isStoringOutputs ? nil : exit }
 }
 
 extension MemberState {

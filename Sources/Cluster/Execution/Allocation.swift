@@ -16,13 +16,14 @@ struct Claim: Sendable {
 struct Allocation: Sendable {
     /// The stages of a container, in order.
     enum Phase: Hashable {
-        /// The container waits for its image, is being created, or waits to be started.
+        /// The container waits for its image and inputs, is being created, or waits to be started.
         case creating
         /// The runner was told to start it.
         case starting
         /// The program runs.
         case running
-        /// The program has ended; the lock has not confirmed the end yet.
+        /// The program has ended; its outputs are being stored or copied, or the lock has not confirmed
+        /// the end yet.
         case ended
     }
 
@@ -77,6 +78,17 @@ struct Allocation: Sendable {
 }
 
 extension Allocation {
+    /// Rebuilds the allocation of a task's newest attempt, if it ended on this node and left trees.
+    init?(withOutputsIn record: TaskRecord, _ context: ExecutionContext) {
+        guard let row = record.latestAttempt, row.node == context.node, !row.outputs.trees.isEmpty
+        else { return nil }
+        let id = ContainerID(task: record.id, token: row.token)
+        self.init(
+            claim: Claim(id: id, session: row.session, spec: record.spec, count: row.count),
+            claimed: row.claimed ?? context.wallTime, pressureReports: context.pressureReports,
+            phase: .ended)
+    }
+
     /// Rebuilds the allocation of a container that an earlier daemon left behind.
     init(
         adopting container: AdoptedContainer, _ row: AttemptRow, _ spec: TaskSpec,
@@ -89,7 +101,7 @@ extension Allocation {
         started = row.started
         usage = container.usage
         ended = container.ended
-        if !row.phase.isTerminal { note = row.reason }
+        if !row.phase.isTerminal { note = AttemptOutputs.split(row.reason).text }
         // If the lease ended while the daemon was down, another node may hold the claim by now.
         // The guard ends containers with SIGKILL, so any other exit is the program's own and counts.
         var hasOwnExit = false

@@ -16,6 +16,10 @@ enum AttemptReason {
             + "disk on its node may be unresponsive"
     }
 
+    static func storeTimedOut(after limit: Duration) -> String {
+        "storing them took longer than \(Int(limit.seconds)) s; the node's disk may be unresponsive"
+    }
+
     static func timedOut(_ spec: TaskSpec) -> String {
         "\(TaskOutcome.runTimeIsUp) of \(spec.timeout?.seconds ?? 0) s"
     }

@@ -6,10 +6,27 @@ import Model
 /// An attempt that has ended either closes its task, or releases the claim so that the task can
 /// run again.
 struct AttemptReport {
+    /// How the end of an attempt is reported.
+    struct Ending {
+        /// Writes the terminal row.
+        let row: [Action]
+        /// Closes the task or releases the claim.
+        let settlement: Action
+
+        /// Both steps, without a wait between them.
+        var actions: [Action] { row + [settlement] }
+    }
+
     private let allocation: Allocation
     private let context: ExecutionContext
+    /// What the attempt has left; row and outcome both carry it.
+    private let outputs: AttemptOutputs
 
-    init(_ allocation: Allocation, _ context: ExecutionContext) {
+    init(
+        _ allocation: Allocation, _ context: ExecutionContext,
+        outputs: AttemptOutputs = AttemptOutputs()
+    ) {
+        self.outputs = outputs
         self.allocation = allocation
         self.context = context
     }
@@ -21,7 +38,7 @@ struct AttemptReport {
     func running() -> [Action] { row(.running) }
 
     /// The program has exited, or could not be started.
-    func exited(_ exit: ExitStatus, reason: String) -> [Action] {
+    func exited(_ exit: ExitStatus, reason: String) -> Ending {
         switch allocation.endCause {
         case .forfeited:
             forfeited(reason: AttemptReason.leaseExpired)
@@ -41,7 +58,7 @@ struct AttemptReport {
     }
 
     /// The container is gone, and its exit status with it.
-    func vanished(reason: String) -> [Action] {
+    func vanished(reason: String) -> Ending {
         switch allocation.endCause {
         case .forfeited:
             forfeited(reason: reason)
@@ -55,20 +72,28 @@ struct AttemptReport {
     }
 
     /// The program never started: the claim is released, and does not count as an attempt.
-    func neverRan(reason: String, backoff: Duration) -> [Action] {
-        row(.lost, hasRun: false, reason: reason) + [release(after: nil, backoff: backoff)]
+    func neverRan(reason: String, backoff: Duration) -> Ending {
+        Ending(
+            row: row(.lost, hasRun: false, reason: reason),
+            settlement: release(after: nil, backoff: backoff))
+    }
+
+    /// The program can never start: the task fails, whatever its restart policy.
+    func cannotRun(reason: String) -> Ending {
+        close(.failed, exit: ExitStatus(code: 125), reason: reason)
     }
 
     // MARK: Endings
 
-    private func succeeded(_ exit: ExitStatus) -> [Action] {
+    private func succeeded(_ exit: ExitStatus) -> Ending {
         guard allocation.runsAgain(after: .success) else {
             return close(.complete, exit: exit, reason: "")
         }
-        return row(.complete, exit: exit) + [release(after: .success, backoff: backoff)]
+        return Ending(
+            row: row(.complete, exit: exit), settlement: release(after: .success, backoff: backoff))
     }
 
-    private func failed(_ exit: ExitStatus, reason: String) -> [Action] {
+    private func failed(_ exit: ExitStatus, reason: String) -> Ending {
         var reason = reason
         if exit.wasOutOfMemory, reason.isEmpty {
             reason = AttemptReason.outOfMemory(allocation.spec)
@@ -76,25 +101,27 @@ struct AttemptReport {
         guard allocation.runsAgain(after: .failure) else {
             return close(.failed, exit: exit, reason: reason)
         }
-        return row(.failed, exit: exit, reason: reason)
-            + [release(after: .failure, backoff: backoff)]
+        return Ending(
+            row: row(.failed, exit: exit, reason: reason),
+            settlement: release(after: .failure, backoff: backoff))
     }
 
-    private func lost(exit: ExitStatus?, reason: String) -> [Action] {
+    private func lost(exit: ExitStatus?, reason: String) -> Ending {
         guard allocation.runsAgain(after: .loss) else {
             return close(.lost, exit: exit, reason: reason)
         }
-        return row(.lost, reason: reason) + [release(after: .loss, backoff: .zero)]
+        return Ending(
+            row: row(.lost, reason: reason), settlement: release(after: .loss, backoff: .zero))
     }
 
     /// The claim no longer belongs to this node, so the lock is not told.
-    private func forfeited(reason: String) -> [Action] {
-        row(.lost, reason: reason) + [.unleasedContainerEnded]
+    private func forfeited(reason: String) -> Ending {
+        Ending(row: row(.lost, reason: reason), settlement: .unleasedContainerEnded)
     }
 
     // MARK: Table and lock
 
-    private func close(_ kind: TaskOutcome.Kind, exit: ExitStatus?, reason: String) -> [Action] {
+    private func close(_ kind: TaskOutcome.Kind, exit: ExitStatus?, reason: String) -> Ending {
         let phase: AttemptRow.Phase =
             switch kind {
             case .complete: .complete
@@ -102,9 +129,10 @@ struct AttemptReport {
             case .canceled: .canceled
             case .lost: .lost
             }
-        let outcome = TaskOutcome(kind: kind, exit: exit, reason: reason)
-        return row(phase, exit: exit, reason: reason)
-            + [.lock(.close(allocation.id.task, allocation.id.token, outcome))]
+        let outcome = TaskOutcome(kind: kind, exit: exit, reason: outputs.attached(to: reason))
+        return Ending(
+            row: row(phase, exit: exit, reason: reason),
+            settlement: .lock(.close(allocation.id.task, allocation.id.token, outcome)))
     }
 
     private func release(after end: AttemptEnd?, backoff: Duration) -> Action {
@@ -120,7 +148,8 @@ struct AttemptReport {
         row.count = allocation.claim.count
         if !hasRun, row.count.used > 0 { row.count.used -= 1 }
         row.exit = exit
-        row.reason = AttemptReason.joining(reason, note: allocation.note, exit: exit)
+        row.reason = outputs.attached(
+            to: AttemptReason.joining(reason, note: allocation.note, exit: exit))
         row.claimed = allocation.claimed
         row.started = allocation.started
         if phase.isTerminal {

@@ -15,6 +15,10 @@ extension ContainerSupervisor {
         case startIfReady(TaskID)
         /// Remove an exited container once its exit is on disk.
         case removeOnceStored(ContainerID)
+        /// Report an exited program's end: the store has what it could keep of its outputs.
+        indirect case outputsStored(ContainerID, AttemptOutputs)
+        /// Stop waiting for the copy of one of an attempt's trees.
+        case outputCopied(ContainerID, BlobDigest)
         /// Forget an ended attempt: the lock has recorded its end.
         case settle(ContainerID)
     }
@@ -27,5 +31,9 @@ extension ContainerSupervisor {
         case creationOverdue(ContainerID)
         /// The task has used up its run time.
         case timedOut(ContainerID)
+        /// The store should have stored the outputs by now.
+        case storeOverdue(ContainerID)
+        /// The close can wait no longer for the copy of the outputs.
+        case copyOverdue(ContainerID)
     }
 }

@@ -12,22 +12,24 @@ struct ContainerSupervisor: Sendable {
     static let abortTimeMax: Duration = .seconds(10)
 
     private let mutation: NodeMutation?
+    /// How long a task waits for inputs that no node can get.
+    private let inputsWait: Duration
     private var allocations: [ContainerID: Allocation] = [:]
     /// Allocations that were given up during creation.
     ///
     /// They keep their resources until the runner answers, so that nothing is claimed in their place.
     private var stuck: [ContainerID: Allocation] = [:]
-    /// Containers of an earlier daemon that belong to no known claim, and are being killed.
-    private var orphans: Set<ContainerID> = []
-    /// Containers of an earlier daemon, until `beginAdoption`.
-    private var inherited: [AdoptedContainer]
-    private var isAdopting = false
-    private var imageWaits = ImageWaits()
+    private var inherited: InheritedContainers
+    private var waits = CreationWaits()
+    private var endings: AttemptEndings
     private var reaper = ContainerReaper()
 
-    init(inheriting containers: [AdoptedContainer], mutation: NodeMutation?) {
-        inherited = containers
-        self.mutation = mutation
+    init(inheriting containers: [AdoptedContainer], _ configuration: NodeConfiguration) {
+        let timing = BlobTiming(profile: configuration.profile)
+        inherited = InheritedContainers(containers)
+        mutation = configuration.mutation
+        inputsWait = timing.inputsWait
+        endings = AttemptEndings(timing: timing)
     }
 
     // MARK: Events
@@ -38,11 +40,13 @@ struct ContainerSupervisor: Sendable {
     ) -> [Action] {
         switch command {
         case .run(let claim): run(claim, context)
-        case .end(let id, let cause): end(id, because: cause, context)
-        case .forfeit(let id): forfeit(id, context)
+        case .end(let id, let cause): end(id, because: cause, context, table)
+        case .forfeit(let id): endings.forfeit(id, table) ?? forfeit(id, context, table)
         case .signal(let id, let signal): send(signal, to: id)
         case .startIfReady(let task): startIfReady(task, context, table)
         case .removeOnceStored(let id): reaper.add(id, table)
+        case .outputsStored(let id, let outputs): endings.stored(id, outputs, context)
+        case .outputCopied(let id, let tree): endings.copied(tree, of: id)
         case .settle(let id): settle(id)
         }
     }
@@ -52,19 +56,20 @@ struct ContainerSupervisor: Sendable {
         _ event: ContainerEvent, of id: ContainerID, _ context: ExecutionContext,
         _ table: TableReplica, _ membership: Membership
     ) -> [Action] {
+        guard !endings.isStoring(id) else { return [] }
         guard let allocation = live(id) else { return cleanUp(id, after: event) }
         switch event {
         case .created:
             allocations[id]?.isCreated = true
             return [.scheduler(.containerCreated)] + startIfReady(id.task, context, table)
-        case .started: return started(allocation, context)
+        case .started: return started(allocation, context, table)
         case .noted(let text): allocations[id]?.note = TaskOutcome.cut(text)
         case .used(let usage): allocations[id]?.usage = usage
         case .stopped(let time): allocations[id]?.ended = time
-        case .exited(let status): return exited(allocation, status, reason: "", context)
+        case .exited(let status): return exited(allocation, status, failure: nil, context, table)
         case .failed(let failure):
             let status = ExitStatus(code: failure.code)
-            return exited(allocation, status, reason: failure.message, context)
+            return exited(allocation, status, failure: failure.message, context, table)
         case .vanished(let reason):
             return [markEnded(allocation), .container(id, .remove)]
                 + vanished(allocation, reason, pausesNode: true, context, table, membership)
@@ -82,18 +87,37 @@ struct ContainerSupervisor: Sendable {
         switch timer {
         case .graceEnded(let id): live(id) == nil ? [] : [.container(id, .kill)]
         case .creationOverdue(let id): creationOverdue(id, context, table, membership)
-        case .timedOut(let id): end(id, because: .timedOut, context)
+        case .timedOut(let id): end(id, because: .timedOut, context, table)
+        case .storeOverdue(let id): endings.storeOverdue(id, context)
+        case .copyOverdue(let id): endings.endCopyWait(id)
         }
     }
 
-    /// Creates the containers that waited for this image.
-    mutating func imageArrived(_ image: ImageDigest, at now: Instant) -> [Action] {
-        imageWaits.removeAll(for: image).flatMap { create($0, at: now) }
+    /// Creates the containers that waited only for this image or tree.
+    mutating func arrived(_ root: BlobRoot, at now: Instant) -> [Action] {
+        waits.arrived(root).flatMap { create($0, at: now) }
     }
 
     /// Ends the waits for an image that can't be fetched; returns the containers that waited.
-    mutating func imageFailed(_ image: ImageDigest) -> [ContainerID] {
-        imageWaits.removeAll(for: image)
+    mutating func imageFailed(_ image: ImageDigest) -> [ContainerID] { waits.failed(.image(image)) }
+
+    /// Releases the claims whose inputs can't be fetched, and fails tasks that have waited too long.
+    mutating func inputsFailed(
+        _ tree: BlobDigest, cause: String, _ context: ExecutionContext, _ table: TableReplica,
+        _ membership: Membership
+    ) -> [Action] {
+        waits.failed(.tree(tree)).flatMap { id -> [Action] in
+            guard let allocation = live(id) else { return [] }
+            let released = markEnded(allocation)
+            let waited = MissingInputs.timeWaited(before: id.token, of: table.record(id.task))
+            guard waited >= inputsWait else {
+                let reason = MissingInputs.text(cause)
+                return [released]
+                    + vanished(allocation, reason, pausesNode: false, context, table, membership)
+            }
+            let reason = MissingInputs.finalText(cause, after: waited)
+            return [released] + AttemptReport(allocation, context).cannotRun(reason: reason).actions
+        }
     }
 
     /// This node's changes to a task are on disk: its exited containers can go.
@@ -106,6 +130,7 @@ struct ContainerSupervisor: Sendable {
 
     /// A new session has kept this claim; if it was forfeited meanwhile, it must be released.
     mutating func claimKept(_ id: ContainerID) {
+        endings.claimKept(id)
         if allocations[id]?.endCause == .forfeited { allocations[id]?.endCause = .handedBack }
     }
 
@@ -127,7 +152,7 @@ struct ContainerSupervisor: Sendable {
 
     /// Whether a container may be alive on this machine that no session keeps.
     var hasUnleasedContainers: Bool {
-        isAdopting || !orphans.isEmpty || allocations.values.contains { $0.endCause == .forfeited }
+        inherited.mayBeAlive || allocations.values.contains { $0.endCause == .forfeited }
     }
 
     /// How many containers are stuck in creation.
@@ -161,11 +186,8 @@ struct ContainerSupervisor: Sendable {
             claim: claim, claimed: context.wallTime, pressureReports: context.pressureReports,
             phase: .creating)
         let actions = [add(allocation)] + AttemptReport(allocation, context).claimed()
-        guard let image = claim.spec.rootfs.imageDigest else {
-            return actions + create(claim.id, at: context.now)
-        }
-        imageWaits.add(claim.id, for: image)
-        return actions + [.images(.need(image))]
+        let requests = waits.add(claim.id, for: claim.spec)
+        return actions + (requests.isEmpty ? create(claim.id, at: context.now) : requests)
     }
 
     /// Stores an allocation; its resources stay reserved until its program has ended.
@@ -208,7 +230,9 @@ struct ContainerSupervisor: Sendable {
         return [.container(id, .start)]
     }
 
-    private mutating func started(_ starting: Allocation, _ context: ExecutionContext) -> [Action] {
+    private mutating func started(
+        _ starting: Allocation, _ context: ExecutionContext, _ table: TableReplica
+    ) -> [Action] {
         let id = starting.id
         var allocation = starting
         allocation.phase = .running
@@ -220,7 +244,7 @@ struct ContainerSupervisor: Sendable {
         if let timeout = allocation.spec.timeout {
             actions.append(.timer(.supervisor(.timedOut(id)), due: context.now + timeout))
         }
-        return actions + stopIfDecided(allocation, context)
+        return actions + stopIfDecided(allocation, context, table)
     }
 
     private mutating func send(_ signal: Int32, to id: ContainerID) -> [Action] {
@@ -236,18 +260,19 @@ struct ContainerSupervisor: Sendable {
 
     /// Decides that a container must end; the first cause stands, except against a lost lease.
     private mutating func end(
-        _ id: ContainerID, because cause: EndCause, _ context: ExecutionContext
+        _ id: ContainerID, because cause: EndCause, _ context: ExecutionContext,
+        _ table: TableReplica
     ) -> [Action] {
         guard var allocation = live(id), allocation.endCause == nil || cause == .forfeited
         else { return [] }
         allocation.endCause = cause
         allocation.endDecided = context.now
         allocations[id] = allocation
-        return stopIfDecided(allocation, context)
+        return stopIfDecided(allocation, context, table)
     }
 
     private mutating func stopIfDecided(
-        _ allocation: Allocation, _ context: ExecutionContext
+        _ allocation: Allocation, _ context: ExecutionContext, _ table: TableReplica
     ) -> [Action] {
         guard let cause = allocation.endCause else { return [] }
         let id = allocation.id
@@ -256,7 +281,7 @@ struct ContainerSupervisor: Sendable {
         case .creating:
             let due = context.now + Self.abortTimeMax
             return [.timer(.supervisor(.creationOverdue(id)), due: due)]
-                + abortCreation(allocation, because: cause, context)
+                + abortCreation(allocation, because: cause, context, table)
         case .starting where cause != .forfeited:
             // It may be running already. `.started` will find the cause, and stop it.
             return [.timer(.supervisor(.graceEnded(id)), due: graceEnd + Self.abortTimeMax)]
@@ -272,14 +297,15 @@ struct ContainerSupervisor: Sendable {
     }
 
     private mutating func abortCreation(
-        _ allocation: Allocation, because cause: EndCause, _ context: ExecutionContext
+        _ allocation: Allocation, because cause: EndCause, _ context: ExecutionContext,
+        _ table: TableReplica
     ) -> [Action] {
-        if imageWaits.remove(allocation) {
+        if waits.remove(allocation.id) {
             let reason = AttemptReason.endedBeforeCreation
-            return exited(allocation, ExitStatus(code: 125), reason: reason, context)
+            return exited(allocation, ExitStatus(code: 125), failure: reason, context, table)
         }
-        // Otherwise `.created` will find the cause, and kill the container.
-        let killsNow = allocation.isCreated || cause == .forfeited
+        // Otherwise `.created` will find the cause. Only a kill stops the unpacking of inputs.
+        let killsNow = allocation.isCreated || cause == .forfeited || allocation.spec.files != nil
         return killsNow ? kill(allocation.id, because: cause) : []
     }
 
@@ -288,8 +314,12 @@ struct ContainerSupervisor: Sendable {
         [.container(id, .noteEnd(cause)), .container(id, .kill)]
     }
 
-    private mutating func forfeit(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
-        guard allocations[id]?.phase == .ended else { return end(id, because: .forfeited, context) }
+    private mutating func forfeit(
+        _ id: ContainerID, _ context: ExecutionContext, _ table: TableReplica
+    ) -> [Action] {
+        guard allocations[id]?.phase == .ended else {
+            return end(id, because: .forfeited, context, table)
+        }
         // The end is in the table, but the lock may never have heard of it. This node may be the
         // only one that can close the task.
         allocations[id] = nil
@@ -308,10 +338,10 @@ struct ContainerSupervisor: Sendable {
             allocation.isCreateRequested
         else { return [] }
         // The disk has neither stored nor refused the attempt.
-        if allocation.isCreated { return end(id, because: .handedBack, context) }
+        if allocation.isCreated { return end(id, because: .handedBack, context, table) }
         allocations[id]?.phase = .ended
         stuck[id] = allocation
-        var actions: [Action] = []
+        var actions = allocation.spec.files == nil ? [] : kill(id, because: .forfeited)
         var reason = AttemptReason.endedDuringCreation
         if allocation.endCause == nil {
             reason = AttemptReason.creationTimedOut(after: Self.creationTimeMax)
@@ -328,25 +358,19 @@ struct ContainerSupervisor: Sendable {
         return .scheduler(.released(allocation))
     }
 
+    /// The program has exited; with a failure, it never started.
     private mutating func exited(
-        _ allocation: Allocation, _ exit: ExitStatus, reason: String, _ context: ExecutionContext
+        _ allocation: Allocation, _ exit: ExitStatus, failure: String?, _ context: ExecutionContext,
+        _ table: TableReplica
     ) -> [Action] {
         var allocation = allocation
-        var actions = [markEnded(allocation)]
+        let released = markEnded(allocation)
         if allocation.endCause == .forfeited {
             allocations[allocation.id] = nil
         } else if allocation.exitedBeforeDecision(by: context.clock) {
             allocation.endCause = nil
         }
-        actions += AttemptReport(allocation, context).exited(exit, reason: reason)
-        switch allocation.endCause {
-        case .timedOut where exit.code != 0, nil:
-            return actions + [.supervisor(.removeOnceStored(allocation.id))]
-        case .forfeited, .handedBack, .canceled, .timedOut:
-            // If the cause could not be recorded, a restarted daemon would take the container's
-            // exit for the program's own, or for a success.
-            return actions + [.container(allocation.id, .remove)]
-        }
+        return [released] + endings.begin(allocation, exit, failure: failure, context, table)
     }
 
     private mutating func vanished(
@@ -357,17 +381,18 @@ struct ContainerSupervisor: Sendable {
         let report = AttemptReport(allocation, context)
         if allocation.endCause == .forfeited { allocations[id] = nil }
         guard allocation.endCause == nil, allocation.phase == .creating else {
-            return report.vanished(reason: reason)
+            return report.vanished(reason: reason).actions
         }
         let backoff = RestartBackoff.delay(afterFailedCreation: id.token, of: table.record(id.task))
-        let actions = report.neverRan(reason: reason, backoff: backoff)
-        guard allocation.isCreateRequested else { return actions }
+        let actions = report.neverRan(reason: reason, backoff: backoff).actions
+        guard allocation.isCreateRequested || allocation.spec.files != nil else { return actions }
         // A node that creates no containers stays the least loaded one, and would get the same
         // task again after each backoff.
         if Eligibility.anyPeerMayRun(allocation.spec, membership) {
             allocations[id]?.yieldedUntil = context.now + backoff * 2 + RestartBackoff.delayMin
         }
-        return pausesNode ? [.scheduler(.creationFailed(id.task, reason))] + actions : actions
+        return pausesNode && allocation.isCreateRequested
+            ? [.scheduler(.creationFailed(id.task, reason))] + actions : actions
     }
 
     private mutating func settle(_ id: ContainerID) -> [Action] {
@@ -387,22 +412,28 @@ struct ContainerSupervisor: Sendable {
             if let late = stuck.removeValue(forKey: id) {
                 actions.append(.scheduler(.released(late)))
             }
-            if orphans.remove(id) != nil { actions.append(.unleasedContainerEnded) }
-            return actions
+            return actions + inherited.ended(id)
         }
     }
 
     // MARK: Adoption
 
     /// Returns the containers of an earlier daemon; pass each to `adopt`, then call `endAdoption`.
-    mutating func beginAdoption() -> [AdoptedContainer] {
-        isAdopting = true
-        defer { inherited = [] }
-        return inherited
+    mutating func beginAdoption() -> [AdoptedContainer] { inherited.beginAdoption() }
+
+    /// Takes over the ended attempts whose outputs an earlier daemon may not have copied.
+    mutating func resumeCopies(_ context: ExecutionContext, _ table: TableReplica) -> [Action] {
+        table.openTasks.flatMap { task -> [Action] in
+            guard let record = table.record(task),
+                let allocation = Allocation(withOutputsIn: record, context), !holds(allocation.id)
+            else { return [] }
+            allocations[allocation.id] = allocation
+            return endings.resume(allocation.id, of: record)
+        }
     }
 
     /// Every inherited container is accounted for.
-    mutating func endAdoption() { isAdopting = false }
+    mutating func endAdoption() { inherited.endAdoption() }
 
     /// Takes over a container of an earlier daemon, or disposes of it.
     mutating func adopt(
@@ -414,11 +445,11 @@ struct ContainerSupervisor: Sendable {
             let row = record.attempts.last(where: {
                 $0.token == id.token && $0.node == context.node
             })
-        else { return discard(container) }
+        else { return inherited.discard(container) }
         var allocation = Allocation(adopting: container, row, record.spec, context)
         switch container.state {
         case .started where allocation.endCause != .forfeited:
-            return resume(allocation, age: container.age, row, record, context)
+            return resume(allocation, age: container.age, row, record, context, table)
         case .created, .started, .noted, .used, .stopped:
             // A container that was created and never started is no attempt.
             if container.state == .created { allocation.phase = .creating }
@@ -433,7 +464,7 @@ struct ContainerSupervisor: Sendable {
     /// Goes on supervising a program that is still running.
     private mutating func resume(
         _ allocation: Allocation, age: Duration?, _ row: AttemptRow, _ record: TaskRecord,
-        _ context: ExecutionContext
+        _ context: ExecutionContext, _ table: TableReplica
     ) -> [Action] {
         let id = allocation.id
         var allocation = allocation
@@ -448,24 +479,12 @@ struct ContainerSupervisor: Sendable {
             actions = [add(allocation), .replicateLog(id)]
         }
         // The earlier daemon may have died before it sent the stop signal.
-        if allocation.endCause != nil { return actions + stopIfDecided(allocation, context) }
+        if allocation.endCause != nil { return actions + stopIfDecided(allocation, context, table) }
         if let timeout = allocation.spec.timeout {
             let due = context.now + timeout - min(runTime, timeout)
             actions.append(.timer(.supervisor(.timedOut(id)), due: due))
         }
         if record.isCancelRequested { actions.append(.supervisor(.end(id, because: .canceled))) }
         return actions
-    }
-
-    /// Disposes of a container whose attempt is not in the table, or whose task has ended.
-    private mutating func discard(_ container: AdoptedContainer) -> [Action] {
-        switch container.state {
-        case .created, .started, .noted, .used, .stopped:
-            orphans.insert(container.id)
-            // Peers may tell the table of the attempt before the next daemon looks.
-            return kill(container.id, because: .forfeited)
-        case .exited, .failed, .vanished, .declined:
-            return [.container(container.id, .remove)]
-        }
     }
 }

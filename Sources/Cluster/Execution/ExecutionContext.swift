@@ -11,6 +11,8 @@ struct ExecutionContext {
     let guardDeadline: Instant?
     /// How many pressure reports the machine has sent; see `Stealer.release`.
     let pressureReports: Int
+    /// Whether every member can handle logs that are stored as file trees.
+    let storesLogs: Bool
 
     var wallTime: WallTime { clock.time(at: now) }
 }

@@ -96,6 +96,7 @@ struct LeaseKeeper: Sendable {
             row.node == node, !row.phase.isTerminal
         else { return nil }
         row.phase = .lost
+        row.exit = nil
         // The end time stays unknown: it may be long before another node took the task.
         row.reason = AttemptReason.nodeRestarted
         return row

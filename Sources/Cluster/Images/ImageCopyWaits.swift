@@ -56,7 +56,7 @@ struct ImageCopyWaits: Sendable {
                 emit(.copied(wait.request, copies: 1))
                 continue
             }
-            let asked = ImageReplica.ranked(peers, for: wait.image).prefix(ImageCopyWaits.peersMax)
+            let asked = Rendezvous.ranked(peers, for: wait.image).prefix(ImageCopyWaits.peersMax)
             for peer in asked { emit(.send(ImageMessage.copy(id, wait.row).encoded, to: peer)) }
             wait.nextPoll = now + wait.interval
             wait.interval = min(wait.interval * 2, ImageCopyWaits.intervalMax)

@@ -1,35 +1,16 @@
 import Model
 
-/// Getting one image from other nodes, part by part.
-struct ImageFetch: Sendable {
-    /// Whether a container or an import waits for it; else it is only to be kept.
-    var isNeeded: Bool
+/// Reading an image chunk by chunk in messages, from a peer without `FeatureLevel.files`.
+struct ChunkTransfer: Sendable {
     /// What is missing, in the order of fetching.
     var parts: [ImagePart] = []
-    /// Whom to ask next when the present source fails.
-    var sources: [NodeID] = []
-    var source: NodeID?
-    /// The question that is under way.
-    var read: ImageReadID?
-    /// When the source has had time enough to answer.
-    var deadline: Instant?
-    /// Whether it has its turn.
-    var isActive = false
-    /// How often the store was asked what is missing.
+    /// The question that is under way, and when the source has had time enough to answer.
+    var question: (read: ImageReadID, deadline: Instant)?
+    /// How often the store was asked what is missing, for the current source.
     var rounds = 0
-    /// How much has come so far, in bytes.
-    var fetchedBytes: UInt64 = 0
-    /// What the last source said.
-    var problem = "no reachable node has it"
+    /// How much the current source has sent, in bytes.
+    var receivedBytes: UInt64 = 0
 
-    /// How many fetches get chunks at a time.
-    static let activeMax = 8
-    /// How many of those may be fetches that nothing waits for: they must not hold up a task.
-    static let backgroundMax = 2
-    /// How many images may wait to be fetched.
-    static let waitingMax = 1_024
-    /// How many nodes are asked for one image before it counts as unavailable.
-    static let sourcesMax = 16
     /// How long a source may take for one chunk.
     static let answerWait: Duration = .seconds(5)
     /// How often the store may find that something is missing: the manifest, then what it names,
@@ -40,24 +21,48 @@ struct ImageFetch: Sendable {
 }
 
 /// Fetching, keeping and serving.
+///
+/// `FetchQueue` picks the sources. The driver reads from those with `FeatureLevel.files`.
 extension ImageReplica {
     // MARK: Fetching
 
     /// The image is wanted here.
-    mutating func fetch(
-        _ digest: ImageDigest, isNeeded: Bool, at now: Instant, emit: (ImageEffect) -> Void
-    ) {
-        if fetches[digest] != nil {
-            guard isNeeded else { return }
-            fetches[digest]?.isNeeded = true
-            return startWaiting(at: now, emit: emit)
+    mutating func fetch(_ digest: ImageDigest, isNeeded: Bool, emit: (ImageEffect) -> Void) {
+        let isNew = fetches[.image(digest)] == nil
+        if fetches.add(.image(digest), isNeeded: isNeeded) {
+            if isNew { emit(.store(.check(digest))) }
+        } else if isNeeded {
+            emit(.unavailable(digest, reason: "too many images are being fetched"))
         }
-        guard fetches.count < ImageFetch.waitingMax else {
-            if isNeeded { emit(.unavailable(digest, reason: "too many images are being fetched")) }
-            return
+    }
+
+    /// Starts the transfers whose turn has come.
+    mutating func startTransfers(emit: (ImageEffect) -> Void) {
+        while let step = fetches.nextStep(peers: peers) {
+            switch step {
+            case .transfer(.image(let digest), let source) where blobPeers.contains(source):
+                emit(.fetch(digest, from: source))
+            case .transfer(.image(let digest), _):
+                // An earlier source may have sent some of it.
+                transfers[digest] = ChunkTransfer()
+                emit(.store(.check(digest)))
+            case .exhausted(.image(let digest)):
+                giveUp(digest, fetches[.image(digest)]?.problem ?? FetchQueue.noHolder, emit: emit)
+            case .transfer(.tree, _), .exhausted(.tree): break
+            }
         }
-        fetches[digest] = ImageFetch(isNeeded: isNeeded)
-        emit(.store(.check(digest)))
+    }
+
+    /// The driver has finished reading from one peer.
+    mutating func fetched(_ digest: ImageDigest, _ result: FetchResult, emit: (ImageEffect) -> Void)
+    {
+        guard fetches[.image(digest)]?.source != nil, transfers[digest] == nil else { return }
+        switch result {
+        case .complete: emit(.store(.check(digest)))
+        case .missing: nextSource(digest, problem: nil)
+        case .peerFailed(let problem): nextSource(digest, problem: problem)
+        case .storeFailed(let reason): giveUp(digest, reason, emit: emit)
+        }
     }
 
     mutating func store(
@@ -67,9 +72,8 @@ extension ImageReplica {
         case .stock(let digest, .complete):
             complete.insert(digest)
             failures[digest] = nil
-            guard fetches[digest] != nil else { return }
-            finish(digest, at: now, emit: emit)
-            emit(.ready(digest))
+            transfers[digest] = nil
+            if fetches.remove(.image(digest)) != nil { emit(.ready(digest)) }
         case .stock(let digest, .lacks(let parts)):
             complete.remove(digest)
             lacks(digest, parts, at: now, emit: emit)
@@ -86,89 +90,70 @@ extension ImageReplica {
     private mutating func lacks(
         _ digest: ImageDigest, _ parts: [ImagePart], at now: Instant, emit: (ImageEffect) -> Void
     ) {
-        guard var fetch = fetches[digest] else { return }
-        fetch.parts = parts
-        fetch.rounds += 1
-        if fetch.source == nil { fetch.sources = sources(of: digest) }
-        fetches[digest] = fetch
-        guard !parts.isEmpty, fetch.rounds <= ImageFetch.roundsMax else {
-            return giveUp(digest, "its parts could not be assembled", at: now, emit: emit)
+        guard let fetch = fetches[.image(digest)] else { return }
+        let unassembled = "its parts could not be assembled"
+        guard !parts.isEmpty, transfers[digest]?.rounds ?? 0 < ChunkTransfer.roundsMax else {
+            return giveUp(digest, unassembled, emit: emit)
         }
-        if fetch.isActive {
+        if fetch.lacksSources {
+            let sources = sources(of: digest)
+            fetches.offer(sources, for: .image(digest))
+        } else if transfers[digest] != nil {
+            transfers[digest]?.parts = parts
+            transfers[digest]?.rounds += 1
             ask(digest, at: now, emit: emit)
         } else {
-            waiting.append(digest)
-            startWaiting(at: now, emit: emit)
+            nextSource(digest, problem: unassembled)
         }
     }
 
-    /// Those that a container waits for come first.
-    private mutating func startWaiting(at now: Instant, emit: (ImageEffect) -> Void) {
-        while fetches.values.count(where: \.isActive) < ImageFetch.activeMax {
-            let background = fetches.values.count { $0.isActive && !$0.isNeeded }
-            let place =
-                waiting.firstIndex { fetches[$0]?.isNeeded == true }
-                ?? (background < ImageFetch.backgroundMax ? waiting.indices.first : nil)
-            guard let place else { return }
-            let digest = waiting.remove(at: place)
-            guard fetches[digest] != nil else { continue }
-            fetches[digest]?.isActive = true
-            ask(digest, at: now, emit: emit)
+    private mutating func nextSource(_ digest: ImageDigest, problem: String?) {
+        transfers[digest] = nil
+        fetches.sourceFailed(.image(digest), problem: problem)
+    }
+
+    private mutating func giveUp(
+        _ digest: ImageDigest, _ reason: String, emit: (ImageEffect) -> Void
+    ) {
+        if failures.count >= FetchQueue.countMax { failures = [:] }
+        failures[digest] = reason
+        transfers[digest] = nil
+        if fetches.remove(.image(digest))?.isNeeded == true {
+            emit(.unavailable(digest, reason: reason))
         }
     }
 
-    /// Asks the present source, or the next one, for the next bytes.
+    // MARK: Chunks from older peers
+
+    /// Asks the current source for the next bytes.
     private mutating func ask(
         _ digest: ImageDigest, at now: Instant, emit: (ImageEffect) -> Void
     ) {
-        guard var fetch = fetches[digest], let part = fetch.parts.first else { return }
-        if fetch.source == nil {
-            guard !fetch.sources.isEmpty else {
-                return giveUp(digest, fetch.problem, at: now, emit: emit)
-            }
-            fetch.source = fetch.sources.removeFirst()
-        }
-        guard let source = fetch.source else { return }
+        guard let part = transfers[digest]?.parts.first,
+            let source = fetches[.image(digest)]?.source
+        else { return }
         lastRead += 1
         let read = ImageReadID(lastRead)
-        fetch.read = read
-        fetch.deadline = now + ImageFetch.answerWait
-        fetches[digest] = fetch
-        emit(
-            .send(
-                ImageMessage.ask(read, part.digest, offset: part.presentBytes).encoded,
-                to: source))
-    }
-
-    private mutating func nextSource(
-        _ digest: ImageDigest, problem: String?, at now: Instant, emit: (ImageEffect) -> Void
-    ) {
-        fetches[digest]?.source = nil
-        fetches[digest]?.read = nil
-        fetches[digest]?.deadline = nil
-        if let problem { fetches[digest]?.problem = problem }
-        ask(digest, at: now, emit: emit)
+        transfers[digest]?.question = (read, now + ChunkTransfer.answerWait)
+        let message = ImageMessage.ask(read, part.digest, offset: part.presentBytes)
+        emit(.send(message.encoded, to: source))
     }
 
     mutating func answered(
-        _ read: ImageReadID, _ chunk: ImageChunk?, by peer: NodeID, at now: Instant,
-        emit: (ImageEffect) -> Void
+        _ read: ImageReadID, _ chunk: ImageChunk?, by peer: NodeID, emit: (ImageEffect) -> Void
     ) {
-        let match = fetches.first { $0.value.read == read && $0.value.source == peer }
-        guard let (digest, fetch) = match, let part = fetch.parts.first else { return }
-        guard let chunk else {
-            return nextSource(digest, problem: nil, at: now, emit: emit)
-        }
+        guard let (digest, transfer) = transfers.first(where: { $0.value.question?.read == read }),
+            fetches[.image(digest)]?.source == peer, let part = transfer.parts.first
+        else { return }
+        guard let chunk else { return nextSource(digest, problem: nil) }
         let isEnd = chunk.offset + UInt64(chunk.bytes.count) == chunk.totalBytes
         guard chunk.offset == part.presentBytes, chunk.totalBytes <= part.sizeBytesMax,
             isEnd || !chunk.bytes.isEmpty
-        else {
-            return nextSource(
-                digest, problem: "a node sent data that is not part of it", at: now, emit: emit)
-        }
-        fetches[digest]?.read = nil
-        fetches[digest]?.deadline = nil
-        fetches[digest]?.fetchedBytes += UInt64(chunk.bytes.count)
+        else { return nextSource(digest, problem: "a node sent data that is not part of it") }
+        let receivedBytes = transfer.receivedBytes + UInt64(chunk.bytes.count)
+        transfers[digest]?.question = nil
+        transfers[digest]?.receivedBytes = receivedBytes
+        fetches.progress(.image(digest), receivedBytes: receivedBytes)
         emit(.store(.write(image: digest, part: part.digest, chunk)))
     }
 
@@ -176,61 +161,36 @@ extension ImageReplica {
         _ digest: ImageDigest, _ part: ImageDigest, _ result: ImageWriteResult, at now: Instant,
         emit: (ImageEffect) -> Void
     ) {
-        guard let fetch = fetches[digest], fetch.read == nil, fetch.parts.first?.digest == part
+        guard let transfer = transfers[digest], transfer.question == nil,
+            transfer.parts.first?.digest == part
         else { return }
         switch result {
         case .stored(let next):
-            fetches[digest]?.parts[0].presentBytes = next
+            transfers[digest]?.parts[0].presentBytes = next
             ask(digest, at: now, emit: emit)
         case .finished:
-            fetches[digest]?.parts.removeFirst()
-            if fetch.parts.count == 1 {
+            transfers[digest]?.parts.removeFirst()
+            if transfer.parts.count == 1 {
                 emit(.store(.check(digest)))
             } else {
                 ask(digest, at: now, emit: emit)
             }
-        case .corrupt:
-            fetches[digest]?.parts[0].presentBytes = 0
-            nextSource(digest, problem: "a node sent corrupt data", at: now, emit: emit)
-        case .failed(let reason):
-            giveUp(digest, reason, at: now, emit: emit)
+        case .corrupt: nextSource(digest, problem: "a node sent corrupt data")
+        case .failed(let reason): giveUp(digest, reason, emit: emit)
         }
     }
 
-    private mutating func finish(
-        _ digest: ImageDigest, at now: Instant, emit: (ImageEffect) -> Void
-    ) {
-        fetches[digest] = nil
-        waiting.removeAll { $0 == digest }
-        startWaiting(at: now, emit: emit)
-    }
-
-    private mutating func giveUp(
-        _ digest: ImageDigest, _ reason: String, at now: Instant, emit: (ImageEffect) -> Void
-    ) {
-        let isNeeded = fetches[digest]?.isNeeded == true
-        if failures.count >= ImageFetch.waitingMax { failures = [:] }
-        failures[digest] = reason
-        finish(digest, at: now, emit: emit)
-        if isNeeded { emit(.unavailable(digest, reason: reason)) }
-    }
-
-    /// Answers that did not come in time.
-    mutating func fetchesDue(at now: Instant, emit: (ImageEffect) -> Void) {
-        for digest in fetches.keys.sorted() {
-            guard let due = fetches[digest]?.deadline, due <= now else { continue }
-            nextSource(digest, problem: "a node that has it did not answer", at: now, emit: emit)
-        }
-    }
-
-    /// A source that is out of reach will not answer.
-    mutating func sourcesChanged(at now: Instant, emit: (ImageEffect) -> Void) {
-        let present = Set(peers)
-        for digest in fetches.keys.sorted() {
-            guard let fetch = fetches[digest], let source = fetch.source, fetch.read != nil,
-                !present.contains(source)
+    /// Passes over the sources that have not answered in time, or are out of reach.
+    mutating func abandonSilentSources(at now: Instant) {
+        for digest in transfers.keys.sorted() {
+            guard let question = transfers[digest]?.question,
+                let source = fetches[.image(digest)]?.source
             else { continue }
-            nextSource(digest, problem: nil, at: now, emit: emit)
+            if question.deadline <= now {
+                nextSource(digest, problem: "a node that has it did not answer")
+            } else if !peers.contains(source) {
+                nextSource(digest, problem: nil)
+            }
         }
     }
 
@@ -240,34 +200,21 @@ extension ImageReplica {
     private mutating func sources(of digest: ImageDigest) -> [NodeID] {
         let present = Set(peers)
         var order = catalog.origins(of: digest).filter { present.contains($0) }
-        order += ImageReplica.ranked(peers, for: digest).prefix(2 * ImageReplica.keepersCount)
-        order += peers.shuffled(using: &random).prefix(ImageFetch.sourcesMax)
-        var seen: Set<NodeID> = []
-        return Array(order.filter { seen.insert($0).inserted }.prefix(ImageFetch.sourcesMax))
-    }
-
-    /// Members in the order in which they should keep an image: each node finds the same.
-    static func ranked(_ members: [NodeID], for digest: ImageDigest) -> [NodeID] {
-        let seed = digest.bytes.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
-        let weighted = members.map { member in
-            var generator = SeededGenerator(
-                seed: seed ^ member.value.high ^ member.value.low &* 0x9E37_79B9_7F4A_7C15)
-            return (weight: generator.next(), member: member)
-        }
-        return weighted.sorted { ($0.weight, $0.member) > ($1.weight, $1.member) }.map(\.member)
+        order += Rendezvous.ranked(peers, for: digest).prefix(2 * ImageReplica.keepersCount)
+        return order + peers.shuffled(using: &random).prefix(FetchQueue.sourcesMax)
     }
 
     /// Whether this node should have the image, needed here or not.
     func isKeeper(of digest: ImageDigest) -> Bool {
-        ImageReplica.ranked(peers + [node], for: digest).prefix(ImageReplica.keepersCount)
+        Rendezvous.ranked(peers + [node], for: digest).prefix(ImageReplica.keepersCount)
             .contains(node)
     }
 
     /// Gets what this node should have and has not.
-    mutating func keep(at now: Instant, emit: (ImageEffect) -> Void) {
+    mutating func keep(emit: (ImageEffect) -> Void) {
         for digest in catalog.images
-        where !complete.contains(digest) && fetches[digest] == nil && isKeeper(of: digest) {
-            fetch(digest, isNeeded: false, at: now, emit: emit)
+        where !complete.contains(digest) && fetches[.image(digest)] == nil && isKeeper(of: digest) {
+            fetch(digest, isNeeded: false, emit: emit)
         }
     }
 
@@ -278,7 +225,7 @@ extension ImageReplica {
         _ read: ImageReadID, _ part: ImageDigest, _ offset: UInt64, to peer: NodeID,
         emit: (ImageEffect) -> Void
     ) {
-        guard serving.count < ImageFetch.servingMax else {
+        guard serving.count < ChunkTransfer.servingMax else {
             return emit(.dropped(reason: "too many image readings"))
         }
         lastRead += 1

@@ -14,6 +14,10 @@ enum ImageEvent {
     case copy(RequestID, ImageName)
     /// A container needs the image here.
     case need(ImageDigest)
+    /// The driver has read this much of an image from the current source.
+    case progress(ImageDigest, receivedBytes: UInt64)
+    /// The driver has finished reading an image from one peer.
+    case fetched(ImageDigest, FetchResult)
     /// The write is on disk, or will never be.
     case persisted(ImageTicket, isDone: Bool)
     /// The time that `nextDeadline` named has come.
@@ -28,6 +32,8 @@ enum ImageEffect {
     case persist([DurableWrite], ImageTicket)
     /// Do something with the image store.
     case store(ImageStoreCommand)
+    /// Have the driver read the image from a peer; answered by `fetched`.
+    case fetch(ImageDigest, from: NodeID)
     /// The image is here.
     case ready(ImageDigest)
     /// The image can't be had now.
@@ -56,15 +62,16 @@ struct ImageReplica: Sendable {
     let node: NodeID
     var random: SeededGenerator
     var peers: [NodeID] = []
+    /// The peers that the driver can read from; the others send chunks in messages.
+    var blobPeers: [NodeID] = []
     private(set) var catalog = ImageCatalog()
     /// Images that the store has said to be complete.
     var complete: Set<ImageDigest> = []
-    var fetches: [ImageDigest: ImageFetch] = [:]
-    /// The images whose fetch waits for its turn, in the order of their arrival.
-    var waiting: [ImageDigest] = []
+    var fetches = FetchQueue()
+    var transfers: [ImageDigest: ChunkTransfer] = [:]
     /// Whose questions are being answered.
     var serving: [ImageReadID: (peer: NodeID, read: ImageReadID)] = [:]
-    /// Why the last fetch of an image failed, for at most `ImageFetch.waitingMax` images.
+    /// Why the last fetch of an image failed, for at most `FetchQueue.countMax` images.
     var failures: [ImageDigest: String] = [:]
     var lastRead: UInt64
     private var copyWaits = ImageCopyWaits()
@@ -116,7 +123,7 @@ struct ImageReplica: Sendable {
             greet(peers.filter { !former.contains($0) }, besides: former, emit: emit)
             let present = Set(peers)
             lastSent = lastSent.filter { present.contains($0.key) }
-            sourcesChanged(at: now, emit: emit)
+            abandonSilentSources(at: now)
             expectUpkeep(at: now)
         case .received(let bytes, let peer):
             guard let message = try? ImageMessage(decoding: bytes) else {
@@ -136,12 +143,17 @@ struct ImageReplica: Sendable {
             copyWaits.add(ImageReadID(lastRead), for: request, row, at: now, emit: emit)
             copyWaits.poll(peers, at: now, emit: emit)
         case .need(let digest):
-            fetch(digest, isNeeded: true, at: now, emit: emit)
+            fetch(digest, isNeeded: true, emit: emit)
+        case .progress(let digest, let bytes):
+            fetches.progress(.image(digest), receivedBytes: bytes)
+        case .fetched(let digest, let result):
+            fetched(digest, result, emit: emit)
         case .persisted(let ticket, let isDone):
             persisted(ticket, isDone: isDone, emit: emit)
         case .deadlineReached:
             deadlineReached(at: now, emit: emit)
         }
+        startTransfers(emit: emit)
         if nextOffer == nil, catalog.count > 0, !peers.isEmpty {
             nextOffer = now + random.duration(upTo: ImageReplica.offerInterval)
         }
@@ -152,7 +164,7 @@ struct ImageReplica: Sendable {
         var next = nextOffer
         next.bringForward(to: nextUpkeep)
         next.bringForward(to: copyWaits.nextDeadline)
-        for fetch in fetches.values { next.bringForward(to: fetch.deadline) }
+        for transfer in transfers.values { next.bringForward(to: transfer.question?.deadline) }
         return next
     }
 
@@ -164,12 +176,12 @@ struct ImageReplica: Sendable {
                     .send(ImageMessage.offer(fingerprint: catalog.fingerprint).encoded, to: peer))
             }
         }
-        fetchesDue(at: now, emit: emit)
+        abandonSilentSources(at: now)
         copyWaits.poll(peers, at: now, emit: emit)
         if let due = nextUpkeep, due <= now {
             nextUpkeep = catalog.count > 0 ? now + ImageReplica.upkeepInterval : nil
             save([], request: nil, emit: emit)
-            keep(at: now, emit: emit)
+            keep(emit: emit)
         }
     }
 
@@ -271,7 +283,7 @@ struct ImageReplica: Sendable {
         case .ask(let read, let part, let offset):
             serve(read, part, offset, to: peer, emit: emit)
         case .answer(let read, let chunk):
-            answered(read, chunk, by: peer, at: now, emit: emit)
+            answered(read, chunk, by: peer, emit: emit)
         case .copy(let wait, let row):
             copy(row, for: wait, of: peer, at: now, emit: emit)
         case .copied(let wait, let isDone, let fetchedBytes):
@@ -288,12 +300,13 @@ struct ImageReplica: Sendable {
         guard let digest = row.entry.digest else { return }
         learn([row], from: peer, at: now, emit: emit)
         let isHere = complete.contains(digest)
-        if !isHere { fetch(digest, isNeeded: true, at: now, emit: emit) }
+        if !isHere { fetch(digest, isNeeded: true, emit: emit) }
         let isSaved =
             catalog[row.name] != nil && !dirty.contains(row.name)
             && !unsaved.values.contains { $0.contains(row.name) }
         let answer = ImageMessage.copied(
-            wait, isDone: isHere && isSaved, fetchedBytes: fetches[digest]?.fetchedBytes ?? 0)
+            wait, isDone: isHere && isSaved,
+            fetchedBytes: fetches[.image(digest)]?.receivedBytes ?? 0)
         emit(.send(answer.encoded, to: peer))
     }
 

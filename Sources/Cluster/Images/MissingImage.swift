@@ -19,9 +19,8 @@ enum MissingImage {
         guard case .image(let name, let image?) = record.spec.rootfs else { return nil }
         let prefix = text(image, "")
         let last = record.attempts.last { $0.phase.isTerminal }
-        let written = last.flatMap { attempt in
-            attempt.reason.hasPrefix(prefix) ? String(attempt.reason.dropFirst(prefix.count)) : nil
-        }
+        let reason = AttemptOutputs.split(last?.reason ?? "").text
+        let written = reason.hasPrefix(prefix) ? String(reason.dropFirst(prefix.count)) : nil
         guard let cause = failures[image] ?? written else { return nil }
         return "the image \(name) (\(image.short)) is missing: \(cause); start a node that has "
             + "it, or import or pull it again"

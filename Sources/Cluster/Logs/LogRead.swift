@@ -8,6 +8,13 @@ struct LogRead: Sendable {
     /// The node that ran the attempt, and has the original log.
     let holder: NodeID
     let start: LogStart
+    /// Whether the holder has answered that it has no such log.
+    var isOriginalGone = false
+
+    /// The file tree with the whole log, once the attempt has ended and stored one.
+    func storedLog(_ table: TableReplica) -> BlobDigest? {
+        table.attempt(container)?.outputs.log?.digest
+    }
 
     /// The reply when the original was read; the chunk is `nil` when there is no such log.
     func reply(original chunk: LogChunk?, _ table: TableReplica) -> NodeReply {
@@ -20,13 +27,15 @@ struct LogRead: Sendable {
         return .log(empty, attempt: row.phase.isTerminal ? container.token : nil)
     }
 
-    /// The reply when the holder did not answer; `best` is the longest copy that was found.
+    /// The reply when neither the original nor a stored log could be read.
     ///
-    /// A holder that is only slow still has the whole log. While it is reachable, no output is
+    /// `best` is the longest copy that was found. A holder that is only slow still has the whole log. While it is reachable, no output is
     /// skipped for a copy with a gap, and the end of a copy is not taken for the end of the log.
     func reply(copy best: LogChunk?, _ table: TableReplica, _ membership: Membership) -> NodeReply {
+        if isOriginalGone, best == nil { return reply(original: nil, table) }
         let isWhole = best.map { !$0.hasGap(after: start) && ($0.isEnd || !$0.entries.isEmpty) }
-        guard var chunk = best, isWhole == true || !membership.isReachable(holder) else {
+        let isLastResort = isOriginalGone || !membership.isReachable(holder)
+        guard var chunk = best, isWhole == true || isLastResort else {
             return .refused(
                 Refusal(
                     .unavailable,

@@ -3,8 +3,9 @@ import Model
 
 /// Reads task logs for clients, wherever they are, and replicates the tails of this node's logs.
 ///
-/// A log is read on the node that ran the attempt. If that node does not answer, the nodes that may
-/// keep a copy are asked. `LogCopier` paces the replication.
+/// A log is read on the node that ran the attempt. If that node does not answer or no longer has
+/// it, the stored log is fetched and read here. Only if there is none, the nodes that may keep a copy
+/// of its tail are asked. `LogCopier` paces the replication.
 struct LogService: Sendable {
     /// The deadlines of reads and copies.
     enum Timer {
@@ -18,6 +19,8 @@ struct LogService: Sendable {
     private enum Query: Sendable {
         /// The holder was asked.
         case original(LogRead)
+        /// The stored log is being fetched, or read.
+        case stored(LogRead)
         /// Copies were asked for; `best` reaches farthest of those found so far.
         case copies(LogRead, waitingFor: Set<NodeID>, best: LogChunk?)
     }
@@ -26,6 +29,8 @@ struct LogService: Sendable {
     static let readsMax = 4_096
     /// How long a peer's answer may take, beyond the wait for output.
     private static let answerWait: Duration = .seconds(3)
+    /// How long a client waits for a stored log to arrive; the fetch goes on after that.
+    private static let fetchWait: Duration = .seconds(20)
     /// How many nodes are asked for a copy: more than keep one, since members may have changed.
     private static let copiesAskedMax = 4
     /// How long one read for the copier waits for output.
@@ -37,6 +42,8 @@ struct LogService: Sendable {
     /// How many other nodes keep the tail of each log.
     private let copyCount: Int
     private var queries = QueryTable<LogReadID, Query>(countMax: readsMax)
+    /// The reads that wait for each stored log to arrive.
+    private var awaitingTree: [BlobDigest: [LogReadID]] = [:]
     private var copier: LogCopier
     /// The reads of local logs that feed the copier.
     private var copierReads: [LogReadID: ContainerID] = [:]
@@ -70,7 +77,7 @@ struct LogService: Sendable {
         let container = ContainerID(task: task, token: row.token)
         let read = LogRead(request: request, container: container, holder: row.node, start: start)
         guard row.node == node || membership.isReachable(row.node) else {
-            return readCopies(read, table, membership, &counter, at: now)
+            return readStored(read, table, membership, &counter, at: now)
         }
         let wait = min(max(waitAtMost, .zero), PeerMessage.waitMax)
         let id = queries.add(.client(.original(read)), &counter)
@@ -98,7 +105,7 @@ struct LogService: Sendable {
             let id = queries.add(.peer(peer, theirs), &counter)
             return [.emit(.logCopy(container, .read(id, start)))]
         case .logAnswer(let id, let chunk):
-            return answered(id, chunk, by: peer, table, membership)
+            return answered(id, chunk, by: peer, table, membership, &counter, at: now)
         case .logCopy(let container, let chunk):
             // A node may only send its own logs. It repeats itself, so a copy that arrives before
             // the attempt's row is not lost.
@@ -128,11 +135,14 @@ struct LogService: Sendable {
             return actions(for: step, of: container, sending: chunk, &counter)
         }
         if case .copies = queries.clientQuery(id) {
-            return answered(id, chunk, by: node, table, membership)
+            return answered(id, chunk, by: node, table, membership, &counter, at: now)
         }
         switch queries.remove(id) {
         case .client(.original(let read)):
-            return [.reply(read.request, read.reply(original: chunk, table))]
+            return originalRead(read, chunk, table, membership, &counter, at: now)
+        case .client(.stored(let read)):
+            guard let chunk else { return readCopies(read, table, membership, &counter, at: now) }
+            return [.reply(read.request, .log(chunk, attempt: read.container.token))]
         case .peer(let peer, let theirs): return [.send(.logAnswer(theirs, chunk), to: peer)]
         case .client(.copies), nil: return []
         }
@@ -150,11 +160,30 @@ struct LogService: Sendable {
             return actions(for: step, of: container, &counter)
         case .readUnanswered(let id):
             switch queries.removeClientQuery(id, where: { _ in true }) {
-            case .original(let read): return readCopies(read, table, membership, &counter, at: now)
+            case .original(let read): return readStored(read, table, membership, &counter, at: now)
+            case .stored(let read): return abandonWait(id, read, table)
             case .copies(let read, _, let best):
                 return [.reply(read.request, read.reply(copy: best, table, membership))]
             case nil: return []
             }
+        }
+    }
+
+    /// Reads a stored log that has arrived for those who waited.
+    mutating func treeArrived(_ tree: BlobDigest) -> [Action] {
+        (awaitingTree.removeValue(forKey: tree) ?? []).compactMap { id in
+            guard case .stored(let read) = queries.clientQuery(id) else { return nil }
+            return .store(.readLog(id, read.container, tree: tree, read.start))
+        }
+    }
+
+    /// Falls back on the copies of a log's tail, since the stored log can't be fetched.
+    mutating func treeUnavailable(
+        _ tree: BlobDigest, _ table: TableReplica, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        (awaitingTree.removeValue(forKey: tree) ?? []).flatMap {
+            readLocally($0, nil, table, membership, &counter, at: now)
         }
     }
 
@@ -180,6 +209,42 @@ struct LogService: Sendable {
 
     // MARK: Reading
 
+    private mutating func originalRead(
+        _ read: LogRead, _ chunk: LogChunk?, _ table: TableReplica, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        guard chunk == nil, read.storedLog(table) != nil else {
+            return [.reply(read.request, read.reply(original: chunk, table))]
+        }
+        var read = read
+        read.isOriginalGone = true
+        return readStored(read, table, membership, &counter, at: now)
+    }
+
+    private mutating func readStored(
+        _ read: LogRead, _ table: TableReplica, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        guard let tree = read.storedLog(table) else {
+            return readCopies(read, table, membership, &counter, at: now)
+        }
+        let id = queries.add(.client(.stored(read)), &counter)
+        awaitingTree[tree, default: []].append(id)
+        return [
+            .timer(.logs(.readUnanswered(id)), due: now + LogService.fetchWait),
+            .trees(.need(tree)),
+        ]
+    }
+
+    private mutating func abandonWait(
+        _ id: LogReadID, _ read: LogRead, _ table: TableReplica
+    ) -> [Action] {
+        if let tree = read.storedLog(table) { awaitingTree[tree]?.removeAll { $0 == id } }
+        let text =
+            "the log of \(read.container.task) is still being fetched from another node; try again"
+        return [.refuse(read.request, Refusal(.unavailable, text))]
+    }
+
     private mutating func readCopies(
         _ read: LogRead, _ table: TableReplica, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
@@ -201,12 +266,12 @@ struct LogService: Sendable {
 
     private mutating func answered(
         _ id: LogReadID, _ chunk: LogChunk?, by member: NodeID, _ table: TableReplica,
-        _ membership: Membership
+        _ membership: Membership, _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         switch queries.clientQuery(id) {
         case .original(let read) where read.holder == member:
             queries.remove(id)
-            return [.reply(read.request, read.reply(original: chunk, table))]
+            return originalRead(read, chunk, table, membership, &counter, at: now)
         case .copies(let read, var waitingFor, var best):
             guard waitingFor.remove(member) != nil else { return [] }
             if let chunk, best.map({ $0.next < chunk.next || chunk.isEnd }) ?? true { best = chunk }
@@ -216,7 +281,7 @@ struct LogService: Sendable {
             }
             queries.remove(id)
             return [.reply(read.request, read.reply(copy: best, table, membership))]
-        case .original, nil:
+        case .original, .stored, nil:
             return []
         }
     }

@@ -8,6 +8,12 @@ struct PendingWrites: Sendable {
         let copiesWanted: Int
         /// How many disks are known to hold the task.
         var copies = 0
+        /// How many hold its inputs, if it has any.
+        let inputCopies: Int?
+
+        func reply(_ task: TaskID, copies: Int) -> Action {
+            .reply(request, .submitted(task, copies: min(copies, inputCopies ?? copies)))
+        }
     }
 
     /// How many tasks may have submissions waiting, and how many may have cancels.
@@ -16,6 +22,8 @@ struct PendingWrites: Sendable {
     /// How long a client waits for other nodes' disks.
     private let ackWait: Duration
     private var submissions: [TaskID: [PendingSubmission]] = [:]
+    /// Submissions that are not in the table yet, because their inputs are being copied.
+    private var held: [RequestID: Submission] = [:]
     private var cancels: [TaskID: [RequestID]] = [:]
     /// Cancels that the local disk refused, and that no peer has stored yet.
     private var unstoredCancels: Set<TaskID> = []
@@ -53,6 +61,16 @@ struct PendingWrites: Sendable {
         }
     }
 
+    /// Keeps a submission while its inputs are copied; `TreeService` bounds how many there are.
+    mutating func hold(_ submission: Submission, for request: RequestID) {
+        held[request] = submission
+    }
+
+    /// Returns a submission that was kept, once.
+    mutating func takeHeld(_ request: RequestID) -> Submission? {
+        held.removeValue(forKey: request)
+    }
+
     /// Gives a task to the table; the client is answered once enough disks hold it.
     mutating func submit(
         _ submission: Submission, for request: RequestID, wall: WallTime, at now: Instant
@@ -60,7 +78,8 @@ struct PendingWrites: Sendable {
         let (task, copies) = (submission.task, submission.copiesWanted)
         let timer = submissions[task] == nil ? [ackTimer(task, at: now)] : []
         submissions[task, default: []].append(
-            PendingSubmission(request: request, copiesWanted: copies))
+            PendingSubmission(
+                request: request, copiesWanted: copies, inputCopies: submission.inputCopies))
         if submission.isRepeat { return timer + [.table(.secure(task, wantedCopies: copies))] }
         return timer + [
             .table(.submit(submission.spec, id: task, wall: wall, wantedCopies: copies))
@@ -102,8 +121,7 @@ struct PendingWrites: Sendable {
         for var submission in pending {
             submission.copies = max(submission.copies, copies)
             if submission.copies >= submission.copiesWanted {
-                actions.append(
-                    .reply(submission.request, .submitted(task, copies: submission.copies)))
+                actions.append(submission.reply(task, copies: submission.copies))
             } else {
                 waiting.append(submission)
             }
@@ -137,7 +155,7 @@ struct PendingWrites: Sendable {
     /// The task has ended and every member knew it, so every waiting client has what it asked for.
     mutating func collected(_ task: TaskID, _ table: TableReplica) -> [Action] {
         let replies: [Action] = (submissions.removeValue(forKey: task) ?? []).map {
-            .reply($0.request, .submitted(task, copies: max(1, $0.copies)))
+            $0.reply(task, copies: max(1, $0.copies))
         }
         return replies + answerCancels(of: task, table)
     }
@@ -153,7 +171,7 @@ struct PendingWrites: Sendable {
             return refusals + [ackTimer(task, at: now)]
         }
         submissions[task] = nil
-        return refusals + pending.map { .reply($0.request, .submitted(task, copies: copies)) }
+        return refusals + pending.map { $0.reply(task, copies: copies) }
     }
 
     // MARK: Replies

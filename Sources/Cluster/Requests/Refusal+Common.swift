@@ -4,6 +4,9 @@ import Model
 extension Refusal {
     static let notMember = Refusal(.unavailable, "this node has not joined a cluster yet")
 
+    static let noSuchTree = Refusal(
+        .conflict, "this node does not have the task's input files; upload them again")
+
     static func endedTask(_ task: TaskID) -> Refusal {
         Refusal(.conflict, "task \(task) is not running any more")
     }

@@ -2,14 +2,17 @@ import Gossip
 import Model
 
 /// A task that a client has submitted, validated and ready for the table.
-struct Submission {
+struct Submission: Sendable {
     let task: TaskID
     /// The spec as it will be stored, with its image name resolved.
     let spec: TaskSpec
+    let ack: AckLevel
     /// How many disks must hold the task; never more than there are reachable members.
     let copiesWanted: Int
     /// Whether the table has the task already, from an earlier request here or elsewhere.
     let isRepeat: Bool
+    /// How many disks are known to hold the task's inputs, if it has any.
+    var inputCopies: Int?
 
     /// Validates a spec; `known` is that of the task with the same ID, if the table has one.
     init(
@@ -23,11 +26,8 @@ struct Submission {
             throw Refusal(.conflict, "the ID \(task) already belongs to a different task")
         }
         isRepeat = known != nil
-        let reachable = members.count { $0.state.isInReach }
-        switch ack {
-        case .copies(let count): copiesWanted = min(max(Int(count), 1), reachable)
-        case .majority: copiesWanted = min(members.count { $0.state != .left } / 2 + 1, reachable)
-        }
+        self.ack = ack
+        copiesWanted = ack.copies(among: members)
     }
 
     /// Pins an image name to the image that it means now, or meant at the first submission.
@@ -61,6 +61,12 @@ struct Submission {
                 "the task's description is larger than \(TaskSpec.sizeBytesMax >> 10) KiB; "
                     + "put large inputs into a volume")
         }
+        if let files = spec.files, (try? TaskFiles(decoding: files.encoded)) == nil {
+            throw Refusal(
+                .invalid,
+                "the task has more than \(TaskFiles.downloadsMax) download patterns, or one that is "
+                    + "longer than \(TaskFiles.pathSizeBytesMax) bytes")
+        }
         guard spec.isReadable else {
             throw Refusal(
                 .invalid,
@@ -68,5 +74,17 @@ struct Submission {
                     + "constraints, or a value longer than \(TaskSpec.textSizeBytesMax >> 10) KiB; "
                     + "put large inputs into a volume")
         }
+    }
+}
+
+extension AckLevel {
+    /// How many disks that is; never more than there are reachable members.
+    func copies(among members: [MemberInfo]) -> Int {
+        let wanted =
+            switch self {
+            case .copies(let count): max(Int(count), 1)
+            case .majority: members.count { $0.state != .left } / 2 + 1
+            }
+        return min(wanted, members.count { $0.state.isInReach })
     }
 }

@@ -12,8 +12,8 @@ enum Action {
 
     /// Hand an effect to the driver.
     case emit(NodeEffect)
-    /// Write rows to disk, and tell their owner the result.
-    case persist([DurableWrite], for: DiskTickets.Owner)
+    /// Write rows to disk, and tell their owner, if any, the result.
+    case persist([DurableWrite], for: DiskTickets.Owner?)
     /// Call a component back at this time.
     case timer(NodeTimer, due: Instant)
 
@@ -23,6 +23,20 @@ enum Action {
     case table(TableEvent)
     case lock(LockEvent)
     case images(ImageEvent)
+
+    // MARK: About file trees
+
+    indirect case trees(TreeService.Command)
+    /// Have the driver read blobs from a peer.
+    case fetch(BlobRoot, from: NodeID)
+    /// A tree that this node needed is on its disk.
+    case treeArrived(BlobDigest)
+    /// A tree that this node needed can't be fetched at the moment.
+    case treeUnavailable(BlobDigest, cause: String)
+    /// This many disks are known to hold the inputs of a client's submission.
+    case inputsCopied(RequestID, copies: Int)
+    /// Tell a client which members store a tree.
+    case replyHolders(RequestID, [NodeID])
 
     // MARK: For other components
 

@@ -47,15 +47,21 @@ extension NodeOrigin {
 extension NodeConfiguration {
     /// What the node tells about itself.
     var metadata: NodeMetadata {
-        NodeMetadata(
+        var metadata = NodeMetadata(
             name: name, version: version, capacity: capacity, labels: labels,
             isEligible: takesTasks, profile: profile)
+        metadata.features = features
+        // Labels that fitted without the feature level must still fit. The profile takes more room than
+        // the level, and only serves a warning.
+        if !metadata.isWithinBounds { metadata.profile = nil }
+        return metadata
     }
 }
 
 extension TableConfiguration {
     init(of configuration: NodeConfiguration) {
         self.init(retention: configuration.retention)
+        history = configuration.history
         newerFields = configuration.newerFields
         mutation = configuration.tableMutation
     }

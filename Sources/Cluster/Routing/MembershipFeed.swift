@@ -14,7 +14,7 @@ struct MembershipFeed: Sendable {
 
     private var revision: UInt64 = 0
     /// The reachable peers in the last update; `nil` before the first one.
-    private var peers: [NodeID]?
+    private(set) var peers: [NodeID]?
     /// The table's digest that membership piggybacks on its probes.
     private var digest: TableDigest?
 

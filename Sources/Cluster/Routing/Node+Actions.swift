@@ -9,6 +9,9 @@ extension Node {
         for action in actions { perform(action, at: now, emit: emit) }
     }
 
+    // This and `drainEffects` are recursive. The optimiser would inline them many levels deep, which
+    // triples the module's compile time and makes stack frames of 120 KiB.
+    @inline(never)
     private mutating func perform(_ action: Action, at now: Instant, emit: (NodeEffect) -> Void) {
         switch action {
         case .emit(let effect): emit(effect)
@@ -18,6 +21,15 @@ extension Node {
         case .table(let event): table(event, at: now, emit: emit)
         case .lock(let event): lock(event, at: now, emit: emit)
         case .images(let event): images(event, at: now, emit: emit)
+        case .trees(let command): perform(trees.handle(command, at: now), at: now, emit: emit)
+        case .fetch(let root, let source): fetch(root, from: source, at: now, emit: emit)
+        case .treeArrived(let tree): perform(treeArrived(tree, at: now), at: now, emit: emit)
+        case .treeUnavailable(let tree, let cause):
+            perform(treeUnavailable(tree, cause: cause, at: now), at: now, emit: emit)
+        case .inputsCopied(let request, let copies):
+            perform(resumeSubmission(request, inputCopies: copies, at: now), at: now, emit: emit)
+        case .replyHolders(let request, let holders):
+            emit(.reply(request, .treeHolders(holders.compactMap(blobPeer))))
         case .scheduler(let event): perform(scheduler.handle(event, at: now), at: now, emit: emit)
         case .supervisor(let command): supervisor(command, at: now, emit: emit)
         case .reconsider(let task): reconsider(task, at: now, emit: emit)
@@ -31,6 +43,7 @@ extension Node {
             openSessionIfSafe(at: now, emit: emit)
         case .abortLeave:
             lifecycle.abortLeave()
+            trees.cancelHandover()
             table(.stay, at: now, emit: emit)
             openSessionIfSafe(at: now, emit: emit)
             scheduler.wake()
@@ -61,6 +74,7 @@ extension Node {
         drainEffects(at: now, emit: emit)
     }
 
+    @inline(never)
     private mutating func drainEffects(at now: Instant, emit: (NodeEffect) -> Void) {
         guard effects.beginDraining() else { return }
         while let effect = effects.next() {
@@ -91,6 +105,7 @@ extension Node {
     func executionContext(at now: Instant) -> ExecutionContext {
         ExecutionContext(
             node: id, now: now, clock: clock.wall, isLeaseHeld: lock.holdsLease(at: now),
-            guardDeadline: lease.guardDeadline, pressureReports: scheduler.stealer.reportCount)
+            guardDeadline: lease.guardDeadline, pressureReports: scheduler.stealer.reportCount,
+            storesLogs: features.isOpen)
     }
 }

@@ -26,9 +26,11 @@ extension Node {
         // Sessions
         case .sessionOpened(let session, let kept, let leaseEnd):
             emit(.observe(.leaseExtended(session, until: leaseEnd)))
+            trees.setInTouch(true, at: now)
             sessionOpened(keeping: kept, at: now, emit: emit)
             perform(lease.leaseExtended(until: leaseEnd, supervisor), at: now, emit: emit)
         case .leaseExtended(let session, let leaseEnd):
+            trees.setInTouch(true, at: now)
             perform(lease.leaseExtended(until: leaseEnd, supervisor), at: now, emit: emit)
             emit(.observe(.leaseExtended(session, until: leaseEnd)))
         case .sessionLapsed(let session): leaseExpired(session, at: now, emit: emit)
@@ -78,7 +80,7 @@ extension Node {
         emit(.observe(.claimGranted(claim.task, claim.token)))
         let isUsable = lifecycle.phase == .active && lock.session?.id == session
         let actions = scheduler.granted(
-            claim, session, count, table.record(claim.task), isUsable: isUsable)
+            claim, session, count, table.record(claim.task), membership, isUsable: isUsable)
         perform(actions, at: now, emit: emit)
     }
 
@@ -161,6 +163,7 @@ extension Node {
     ) {
         emit(.observe(.leaseLapsed(session)))
         lease.leaseExpired()
+        trees.setInTouch(false, at: now)
         for claim in supervisor.claims(where: \.isLeaseBound) {
             supervisor(.forfeit(claim), at: now, emit: emit)
         }
@@ -183,6 +186,7 @@ extension Node {
 
     /// The tasks that waited for a node are free; peers ask for those rarely, so they are told.
     private mutating func forgotten(_ node: NodeID, at now: Instant, emit: (NodeEffect) -> Void) {
+        perform(features.forget(node), at: now, emit: emit)
         let tasks = scheduler.holders.tasks(of: node)
         guard let highest = tasks.compactMap({ table.record($0)?.latestAttempt?.token }).max()
         else { return }

@@ -15,6 +15,7 @@ extension Node {
             deliver(payload, from: sender, via: channel, at: now, emit: emit)
         case .riderCame(let digest, let peer, let isAnswer):
             perform(warnings.heard(from: peer, membership), at: now, emit: emit)
+            if trees.stored.count > 0, digest == table.digestBytes { trees.tableAgreed() }
             table(.compared(digest, with: peer, isAnswer: isAnswer), at: now, emit: emit)
         case .memberChanged(let member, _):
             memberChanged(member, at: now, emit: emit)
@@ -36,6 +37,7 @@ extension Node {
         case .left: perform(lifecycle.left(), at: now, emit: emit)
         case .shutOut: perform(lifecycle.evicted(membership), at: now, emit: emit)
         case .cloneRefused(let address): emit(.observe(.duplicateRejected(at: address)))
+        case .olderJoinerRefused(let name): emit(.observe(.olderJoinerRefused(name)))
         case .dropped(let reason): emit(.observe(.dropped(reason: reason)))
         }
     }
@@ -54,6 +56,8 @@ extension Node {
             lock(.received(Array(bytes), from: peer, via: channel), at: now, emit: emit)
         case .image(let bytes):
             images(.received(Array(bytes), from: peer), at: now, emit: emit)
+        case .blobs(let bytes):
+            perform(received(blobs: Array(bytes), from: peer, at: now), at: now, emit: emit)
         case .logQuery, .logAnswer, .logCopy, .logKept, .copyQuery:
             let actions = logs.received(
                 message, from: peer, table, membership, &queryCounter, at: now)
@@ -83,6 +87,7 @@ extension Node {
     /// Tells the other parts who the members are.
     mutating func shareMembers(at now: Instant, emit: (NodeEffect) -> Void) {
         let update = feed.update(from: membership)
+        shareFeatures(feed.peers ?? [], at: now, emit: emit)
         if let peers = update.changedPeers {
             scheduler.peersChanged(peers)
             table(.peers(peers), at: now, emit: emit)

@@ -115,6 +115,29 @@ extension Node {
         ImageRetention.needed(of: stored, images, supervisor, table)
     }
 
+    // MARK: File trees
+
+    /// Why the cluster takes no tasks with files; `nil` when it does.
+    package var filesRefusal: Refusal? { features.refusal }
+
+    /// Whether a tree is on this node's disk.
+    package func hasTree(_ tree: BlobDigest) -> Bool { trees.stored[tree] != nil }
+
+    /// How much of a tree other nodes have received, while a `copyTree` is pending.
+    package func copiedBytes(of tree: BlobDigest) -> UInt64 { trees.copies.copiedBytes(of: tree) }
+
+    /// The trees that the task table names, in rising order.
+    package var namedTrees: [BlobDigest] { trees.index.uses.keys.sorted() }
+
+    /// Figures for metrics.
+    package var blobCounts: BlobCounts {
+        BlobCounts(
+            storedTrees: trees.stored.count, namedTrees: trees.index.uses.count,
+            fetches: trees.fetches.count, copyWaits: trees.copies.count,
+            uncheckedTrees: trees.repair.backlogCount, usedBytes: trees.stored.usedBytes,
+            budgetBytes: trees.stored.budgetBytes ?? 0)
+    }
+
     // MARK: The lock
 
     /// Whether the node holds a lease, as far as it knows.
@@ -171,6 +194,7 @@ extension Node {
             NodeQueue(
                 name: "writes of the lock that the disk has not taken",
                 count: lock.unwrittenCount, countMax: LockNode.unwrittenCountMax),
-        ] + table.queues
+            NodeQueue(name: "snapshots", count: snapshots.count, countMax: Snapshots.countMax),
+        ] + table.queues + trees.queues
     }
 }

@@ -50,8 +50,13 @@ extension Node {
             [.images(.name(id, name, digest, sizeBytes: size, wall: clock.wall.time(at: now)))]
         case .copyImage(let name):
             [.images(.copy(id, name))]
-        case .copyTree, .locateTree, .snapshot:
-            throw Refusal(.unavailable, "this node stores no files")
+        case .copyTree(let tree, let ack):
+            try copy(tree, for: .client(id), copies: ack.copies(among: membership.members))
+        case .locateTree(let tree):
+            try locate(tree, for: .client(id))
+        case .snapshot(let task, let path):
+            try snapshots.take(
+                of: task, path: path, for: id, table, membership, &queryCounter, at: now)
         case .drain:
             lifecycle.drain(for: id)
         case .leave:
@@ -62,17 +67,75 @@ extension Node {
         }
     }
 
+    // MARK: Submissions
+
     private mutating func submit(
         _ spec: TaskSpec, as task: TaskID?, ack: AckLevel, for id: RequestID, at now: Instant
     ) throws(Refusal) -> [Action] {
+        try checkAdmission()
+        let wall = clock.wall.time(at: now)
+        let submission = try validate(spec, as: task ?? TaskID(at: wall, using: &random), ack: ack)
+        guard let inputs = spec.files?.inputs?.digest else {
+            return writes.submit(submission, for: id, wall: wall, at: now)
+        }
+        let actions =
+            submission.isRepeat && !hasTree(inputs)
+            ? try locate(inputs, for: .submission(id))
+            : try copy(inputs, for: .submission(id), copies: submission.copiesWanted)
+        writes.hold(submission, for: id)
+        return actions
+    }
+
+    /// Gives a task to the table once the wait for copies of its inputs is over.
+    mutating func resumeSubmission(_ id: RequestID, inputCopies: Int, at now: Instant) -> [Action] {
+        guard let held = writes.takeHeld(id) else { return [] }
+        do throws(Refusal) {
+            // The node, the members and the table may all have changed during the wait.
+            try checkAdmission()
+            var submission = try validate(held.spec, as: held.task, ack: held.ack)
+            guard inputCopies > 0 || submission.isRepeat else { throw Refusal.noSuchTree }
+            submission.inputCopies = max(inputCopies, 1)
+            return writes.submit(submission, for: id, wall: clock.wall.time(at: now), at: now)
+        } catch {
+            return [.refuse(id, error)]
+        }
+    }
+
+    private func checkAdmission() throws(Refusal) {
         let isDiskFull = scheduler.stealer.pressure?.isDiskFull == true
         try writes.checkAdmission(
             lifecycle.phase, isDiskFull: isDiskFull, isTableFull: table.isFull)
-        let wall = clock.wall.time(at: now)
-        let task = task ?? TaskID(at: wall, using: &random)
+    }
+
+    private func validate(
+        _ spec: TaskSpec, as task: TaskID, ack: AckLevel
+    ) throws(Refusal) -> Submission {
         let submission = try Submission(
             spec, as: task, known: table.record(task)?.spec, ack: ack, images.catalog,
             membership.members)
-        return writes.submit(submission, for: id, wall: wall, at: now)
+        if spec.files != nil, !submission.isRepeat, let refusal = features.refusal { throw refusal }
+        return submission
+    }
+
+    // MARK: File trees
+
+    private func copy(
+        _ tree: BlobDigest, for owner: TreeCopies.Owner, copies: Int
+    ) throws(Refusal) -> [Action] {
+        if case .client = owner, let refusal = features.refusal { throw refusal }
+        guard hasTree(tree) else { throw .noSuchTree }
+        guard !trees.copies.isFull else {
+            throw Refusal(.overloaded, "too many uploads are being copied; try again later")
+        }
+        return [.trees(.copy(tree, for: owner, copies: copies))]
+    }
+
+    private func locate(
+        _ tree: BlobDigest, for owner: TreeSearches.Owner
+    ) throws(Refusal) -> [Action] {
+        guard trees.searches.count < TreeSearches.countMax else {
+            throw Refusal(.overloaded, "too many files are being looked for; try again later")
+        }
+        return [.trees(.locate(tree, for: owner))]
     }
 }

@@ -11,6 +11,7 @@ extension Node {
         case .persist(let rows, let ticket):
             emit(.persist(rows, tickets.issue(for: .table(ticket))))
         case .changed(let task):
+            indexTrees(of: task, at: now, emit: emit)
             reconsider(task, at: now, emit: emit)
             emit(.observe(.taskChanged(task)))
         case .stored(let task, let copies):
@@ -39,8 +40,9 @@ extension Node {
         case .persist(let rows, let ticket):
             emit(.persist(rows, tickets.issue(for: .images(ticket))))
         case .store(let command): emit(.image(command))
+        case .fetch(let image, let peer): fetch(.image(image), from: peer, at: now, emit: emit)
         case .ready(let image):
-            perform(supervisor.imageArrived(image, at: now), at: now, emit: emit)
+            perform(supervisor.arrived(.image(image), at: now), at: now, emit: emit)
         case .unavailable(let image, let reason):
             // Nothing has run. Another node may have the image, or this one may get it later.
             for id in supervisor.imageFailed(image) {
@@ -84,6 +86,7 @@ extension Node {
         emit: (NodeEffect) -> Void
     ) {
         scheduler.trackHolder(of: task, nil)
+        indexTrees(of: task, at: now, emit: emit)
         perform(writes.collected(task, table), at: now, emit: emit)
         lock(.collected(births), at: now, emit: emit)
         for token in attempts {

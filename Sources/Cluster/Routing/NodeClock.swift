@@ -23,6 +23,9 @@ enum NodeTimer: Sendable {
     case ackWaitEnded(TaskID)
     case queries(TaskQueries.Timer)
     case logs(LogService.Timer)
+    case trees(TreeService.Timer)
+    /// For `Snapshots`: a query is to be repeated, or has taken too long.
+    case snapshot(SnapshotID)
     case lifecycle(Lifecycle.Timer)
     case admin(ClusterAdmin.Timer)
 }

@@ -35,6 +35,8 @@ enum PeerMessage {
     case forgotten(NodeID, FencingToken)
     /// About images.
     case image(ArraySlice<UInt8>)
+    /// A `BlobMessage`; only for peers with `FeatureLevel.files`.
+    case blobs(ArraySlice<UInt8>)
 
     /// A question for another node's log.
     struct LogQuery {
@@ -62,6 +64,7 @@ enum PeerMessage {
         case callQuery = 30
         case callAnswer = 31
         case image = 40
+        case blobs = 41
     }
 
     /// The longest wait that a peer may ask for.
@@ -78,7 +81,7 @@ enum PeerMessage {
         return [content, wrap(table: content), wrap(lock: content)]
     }
 
-    private static func wrap(_ kind: Kind, _ bytes: [UInt8]) -> [UInt8] {
+    private static func wrap(_ kind: Kind, _ bytes: some Collection<UInt8>) -> [UInt8] {
         var writer = ByteWriter(reservingBytes: bytes.count + 1)
         writer.byte(kind.rawValue)
         writer.raw(bytes)
@@ -89,15 +92,10 @@ enum PeerMessage {
     var encoded: [UInt8] {
         var writer = ByteWriter()
         switch self {
-        case .table(let bytes):
-            writer.byte(Kind.table.rawValue)
-            writer.raw(bytes)
-        case .lock(let bytes):
-            writer.byte(Kind.lock.rawValue)
-            writer.raw(bytes)
-        case .image(let bytes):
-            writer.byte(Kind.image.rawValue)
-            writer.raw(bytes)
+        case .table(let bytes): return PeerMessage.wrap(.table, bytes)
+        case .lock(let bytes): return PeerMessage.wrap(.lock, bytes)
+        case .image(let bytes): return PeerMessage.wrap(.image, bytes)
+        case .blobs(let bytes): return PeerMessage.wrap(.blobs, bytes)
         case .logQuery(let query):
             writer.byte(Kind.logQuery.rawValue)
             writer.varint(query.read.value)
@@ -170,6 +168,7 @@ enum PeerMessage {
         case .table: self = .table(reader.rest())
         case .lock: self = .lock(reader.rest())
         case .image: self = .image(reader.rest())
+        case .blobs: self = .blobs(reader.rest())
         case .logQuery:
             let read = LogReadID(try reader.varint())
             let container = try ContainerID(from: &reader)

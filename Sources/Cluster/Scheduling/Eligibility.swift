@@ -14,6 +14,7 @@ struct Eligibility: Sendable {
     /// Why this node can't run the task; `nil` when it can.
     func check(_ spec: TaskSpec) -> Ineligibility? {
         guard configuration.takesTasks else { return .noRuntime }
+        if spec.files != nil, configuration.features < .files { return .unknownField("files") }
         return Eligibility.check(spec, configuration.labels, configuration.capacity)
             ?? checkPaths(spec) ?? checkLimits(spec) ?? check(spec.options)
             ?? spec.fieldsNotUnderstood.first.map { .unknownField("\($0)") }

@@ -47,6 +47,7 @@ struct Scheduler: Sendable {
     private static let absenceDelayMax: Duration = .seconds(3_600)
 
     private let node: NodeID
+    private let mutation: NodeMutation?
     /// Which tasks this node can run at all.
     let eligibility: Eligibility
     /// The queue of candidates, and this node's free resources.
@@ -60,6 +61,7 @@ struct Scheduler: Sendable {
 
     init(node: NodeID, configuration: NodeConfiguration) {
         self.node = node
+        mutation = configuration.mutation
         eligibility = Eligibility(configuration)
         stealer = Stealer(policy: configuration.policy, capacity: configuration.capacity)
     }
@@ -206,17 +208,21 @@ struct Scheduler: Sendable {
     /// `isUsable` says that the node is active, and that the grant is for its current session.
     mutating func granted(
         _ id: ContainerID, _ session: SessionID, _ count: AttemptCount, _ record: TaskRecord?,
-        isUsable: Bool
+        _ membership: Membership, isUsable: Bool
     ) -> [Action] {
         let reserved = stealer.answered(id.task)
         withdraw(id.task)
         let release = Action.lock(.release(id.task, id.token, after: nil, notBefore: .zero))
         guard let record, isUsable else { return [release] }
-        if let outcome = record.reportedOutcome {
+        if var outcome = record.reportedOutcome {
+            if mutation.isOn(.closesWithoutOutputs) {
+                outcome.reason = AttemptOutputs.split(outcome.reason).text
+            }
             // The last holder reported an end, and was lost before the lock heard of it. Running
             // the task again, or calling it canceled, would undo what a client may have read.
             return [.lock(.close(id.task, id.token, outcome))]
         }
+        if isBeingStored(record, membership) { return [release] }
         if record.isCancelRequested {
             return [.lock(.close(id.task, id.token, TaskOutcome(kind: .canceled)))]
         }
@@ -300,9 +306,15 @@ struct Scheduler: Sendable {
         guard let attempt = record.latestAttempt, record.state != .queued else { return true }
         // The holder reported an end but has not closed the task; somebody must.
         if record.state.isTerminal { return true }
-        if attempt.node == node { return false }
+        if attempt.node == node || isBeingStored(record, membership) { return false }
         if let token = expiredUpTo[attempt.node], attempt.token <= token { return true }
         return !membership.isReachable(attempt.node)
+    }
+
+    /// Whether the program has exited on a reachable peer, which will report that even without a lease.
+    private func isBeingStored(_ record: TaskRecord, _ membership: Membership) -> Bool {
+        guard let attempt = record.latestAttempt, attempt.isStoringOutputs else { return false }
+        return attempt.node != node && membership.isReachable(attempt.node)
     }
 
     /// Postpones a new candidate for as long as a claim would be futile, or another node's job.

@@ -1,4 +1,4 @@
-package import Model
+import Model
 
 /// Rules of the node that tests break one by one: each must be noticed.
 package enum NodeMutation: String, MutationSwitch {
@@ -6,4 +6,12 @@ package enum NodeMutation: String, MutationSwitch {
     case startsUnchecked
     /// Counts tasks at their reservations, whatever they use.
     case ignoresMeasuredUse
+    /// Closes an end that an earlier holder reported without that holder's outputs.
+    case closesWithoutOutputs
+    /// Drops file trees after their grace period, although a task names them.
+    case dropsNamedTrees
+    /// Counts the copies of a submission's inputs without waiting for them.
+    case acknowledgesBeforeCopy
+    /// Makes no new copy of a file tree when a holder is lost.
+    case skipsRepair
 }

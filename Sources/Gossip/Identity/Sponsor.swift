@@ -28,14 +28,15 @@ struct Sponsor {
 
     /// Decides the request; a new admission is added to the key ring and persisted.
     func decide(
-        tokens: TokenStore, identity: inout Identity, context: NodeContext,
+        tokens: TokenStore, requiring level: FeatureLevel, identity: inout Identity,
+        context: NodeContext,
         emit: (GossipEffect) -> Void
     ) -> [Action] {
         guard let cluster = identity.cluster else { return [] }
         let joiner = request.key.id
         guard !identity.isEvicted(joiner) else { return [.refuse(.evicted)] }
         guard joiner != identity.id, request.alive.subject == joiner,
-            (try? NodeMetadata(decoding: request.alive.metadata)) != nil,
+            let metadata = try? NodeMetadata(decoding: request.alive.metadata),
             identity.scheme.verify(
                 request.alive.signature[...], of: request.alive.statement(in: cluster),
                 by: request.key)
@@ -45,6 +46,11 @@ struct Sponsor {
         }
         if let objection = objection(tokens: tokens, identity: identity, context: context) {
             return objection
+        }
+        guard metadata.features >= level else {
+            emit(.olderJoinerRefused(name: metadata.name))
+            // A node without a level can't decode `olderVersion`, and would wait for another answer.
+            return [.refuse(metadata.features == .initial ? .malformed : .olderVersion)]
         }
         guard let admission = identity.admit(request) else { return [.refuse(.badToken)] }
         emit(.persist([MembershipRows.admission(admission)]))

@@ -48,6 +48,8 @@ package enum GossipEffect: Sendable {
     case joinRefused(JoinRefusal)
     /// No seed answered.
     case joinUnreachable
+    /// A node with this name may not join, because it lacks `Membership.requiredFeatures`.
+    case olderJoinerRefused(name: String)
     /// Bytes were dropped, for this reason.
     case dropped(reason: String)
     /// Another daemon with this node's key is alive at that address. It is the younger one, and the
@@ -96,6 +98,8 @@ package enum JoinRefusal: UInt8, Hashable, Sendable, Error {
     case evictedInviter = 11
     /// The joiner is a member, and has another key by now.
     case retiredKey = 12
+    /// The joiner's version lacks a feature that the cluster uses.
+    case olderVersion = 13
 
     /// Whether the joiner may still be let in without showing another token.
     var isProvisional: Bool { self == .unknownInviter || self == .inviterAsked }

@@ -1,0 +1,25 @@
+import Model
+
+/// One recurring deadline of a part of `TreeService`, on top of timers that can't be canceled.
+struct Alarm: Sendable {
+    private let timer: TreeService.Timer
+    private var due: Instant?
+
+    init(_ timer: TreeService.Timer) {
+        self.timer = timer
+    }
+
+    /// Makes the alarm ring at this time, unless it rings earlier.
+    mutating func set(_ instant: Instant) -> [Action] {
+        if let due, due <= instant { return [] }
+        due = instant
+        return [.timer(.trees(timer), due: instant)]
+    }
+
+    /// Whether an expired timer is the current one; the alarm is then no longer set.
+    mutating func rings(at now: Instant) -> Bool {
+        guard let instant = due, instant <= now else { return false }
+        due = nil
+        return true
+    }
+}

@@ -1,0 +1,91 @@
+import Gossip
+import Model
+
+/// Knows which members run a version without task files, and refuses the feature while there are any.
+///
+/// Such a member would close and collect tasks that it does not understand. A dead one counts too,
+/// since it may return, unless an operator has forgotten it.
+struct FeatureGate: Sendable {
+    /// The first byte of the keys of forgotten members in `DurableSpace.identity`.
+    private static let keyPrefix: UInt8 = 16
+    /// How many members a refusal names.
+    private static let namesMax = 16
+
+    /// Whether this node has the feature itself.
+    let isEnabled: Bool
+    /// The members without it that have not left and were not evicted.
+    private var older: [MemberInfo] = []
+    /// The incarnation at which each older member was forgotten; one that returns has a higher one.
+    private var forgotten: [NodeID: UInt64] = [:]
+    /// The reachable peers that have the feature, in order of IDs.
+    private(set) var peers: [NodeID] = []
+
+    init(level: FeatureLevel, restored: DurableImage) {
+        isEnabled = level >= .files
+        for row in restored[.identity] where row.key.first == FeatureGate.keyPrefix {
+            guard
+                case .forgotten(let node, let incarnation)? = try? BlobMessage(decoding: row.value)
+            else { continue }
+            forgotten[node] = incarnation
+        }
+    }
+
+    /// Whether every member has the feature.
+    var isOpen: Bool { isEnabled && older.allSatisfy(isForgotten) }
+
+    /// Why tasks with files are refused; `nil` when they are not.
+    var refusal: Refusal? {
+        guard !isOpen else { return nil }
+        let names = older.filter { !isForgotten($0) }.map(\.name).sorted()
+        var list = names.prefix(FeatureGate.namesMax).joined(separator: ", ")
+        if names.count > FeatureGate.namesMax {
+            list += " and \(names.count - FeatureGate.namesMax) more"
+        }
+        return Refusal(
+            .conflict,
+            "the cluster can't run tasks with files while some nodes have an older version: "
+                + "\(list); upgrade them, or run `client nodes forget` for those that are gone "
+                + "for good")
+    }
+
+    /// Reads the members, and tells peers that have come into reach whom an operator has forgotten.
+    mutating func update(_ membership: Membership, reachable: [NodeID]) -> [Action] {
+        older = membership.members(below: .files).filter {
+            $0.state != .left && $0.state != .evicted
+        }
+        guard isEnabled else { return [] }
+        let former = peers
+        let olderIDs = Set(older.map(\.id))
+        peers = older.isEmpty ? reachable : reachable.filter { !olderIDs.contains($0) }
+        let news = older.filter(isForgotten)
+        guard !news.isEmpty else { return [] }
+        return Set(peers).subtracting(former).sorted().flatMap { peer in
+            news.map {
+                Action.send(blobs: .forgotten($0.id, incarnation: $0.incarnation), to: peer)
+            }
+        }
+    }
+
+    /// The lock has forgotten a member at this node's request.
+    mutating func forget(_ node: NodeID) -> [Action] {
+        guard isEnabled, let member = older.first(where: { $0.id == node }) else { return [] }
+        let message = BlobMessage.forgotten(node, incarnation: member.incarnation)
+        return learnForgotten(node, incarnation: member.incarnation)
+            + peers.map { .send(blobs: message, to: $0) }
+    }
+
+    /// A peer says that an older member was forgotten.
+    mutating func learnForgotten(_ node: NodeID, incarnation: UInt64) -> [Action] {
+        guard older.contains(where: { $0.id == node }), forgotten[node] ?? 0 < incarnation
+        else { return [] }
+        forgotten[node] = incarnation
+        let row = DurableWrite.put(
+            .identity, key: [FeatureGate.keyPrefix] + node.value.bytes,
+            value: BlobMessage.forgotten(node, incarnation: incarnation).encoded)
+        return [.persist([row], for: nil)]
+    }
+
+    private func isForgotten(_ member: MemberInfo) -> Bool {
+        forgotten[member.id].map { member.incarnation <= $0 } ?? false
+    }
+}

@@ -1,0 +1,37 @@
+import Model
+
+/// Says that a task waits because its inputs cannot be fetched, and when it has waited long enough.
+///
+/// Each node that tries writes the cause into its attempt's row. So every node can show it, and the
+/// wait is counted across nodes and restarts without comparing clocks.
+enum MissingInputs {
+    private static let prefix = "could not fetch the task's input files: "
+
+    /// The reason of an attempt whose inputs could not be fetched.
+    static func text(_ cause: String) -> String { prefix + cause }
+
+    /// The reason with which the task fails.
+    static func finalText(_ cause: String, after wait: Duration) -> String {
+        "\(text(cause)); gave up after \(Int(wait.seconds)) s; submit the task again"
+    }
+
+    /// What a task that has not started lacks; `nil` when its inputs are not known to be missing.
+    static func obstacle(to record: TaskRecord) -> String? {
+        guard let last = record.attempts.last(where: \.phase.isTerminal), lacksInputs(last)
+        else { return nil }
+        return AttemptOutputs.split(last.reason).text
+    }
+
+    /// The least time for which the attempts before this one have lacked the inputs.
+    ///
+    /// It is the sum of their backoffs. The attempts that a record shows add up to ten minutes.
+    static func timeWaited(before token: FencingToken, of record: TaskRecord?) -> Duration {
+        let earlier = record?.attempts.filter { $0.token < token } ?? []
+        let count = earlier.reversed().prefix { $0.started == nil }.count(where: lacksInputs)
+        return (0..<count).reduce(.zero) { $0 + RestartBackoff.delay(doublings: $1) }
+    }
+
+    private static func lacksInputs(_ row: AttemptRow) -> Bool {
+        row.started == nil && AttemptOutputs.split(row.reason).text.hasPrefix(prefix)
+    }
+}

@@ -1,0 +1,17 @@
+import Model
+
+/// Ranks members for a blob, in the same order on every node.
+///
+/// Source: Thaler and Ravishankar, "Using name-based mappings to increase hit rates" (1998).
+enum Rendezvous {
+    /// The members in the order in which they should keep the blob.
+    static func ranked(_ members: [NodeID], for digest: BlobDigest) -> [NodeID] {
+        let seed = digest.bytes.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+        let weighted = members.map { member in
+            var generator = SeededGenerator(
+                seed: seed ^ member.value.high ^ member.value.low &* 0x9E37_79B9_7F4A_7C15)
+            return (weight: generator.next(), member: member)
+        }
+        return weighted.sorted { ($0.weight, $0.member) > ($1.weight, $1.member) }.map(\.member)
+    }
+}

@@ -1,0 +1,277 @@
+import Model
+
+/// Keeps file trees where they are needed: fetches, finds, copies, repairs and drops them.
+///
+/// The rules are in its parts, which this type connects. A node without trees sets no timer and sends
+/// nothing. Only peers with `FeatureLevel.files` are ever asked.
+struct TreeService: Sendable {
+    /// What other components, and its own parts, can ask for.
+    enum Command {
+        /// Get a tree onto this node; ends with `Action.treeArrived` or `.treeUnavailable`.
+        case need(BlobDigest)
+        /// Wait until this many nodes, this one included, store a tree.
+        case copy(BlobDigest, for: TreeCopies.Owner, copies: Int)
+        /// Find the peers that store a tree.
+        case locate(BlobDigest, for: TreeSearches.Owner)
+        /// Remember that a peer has just made a tree that no task names.
+        case hint(BlobDigest, holder: NodeID)
+        case findSources(BlobDigest, excluding: [NodeID])
+        case check([BlobDigest])
+        case found(TreeSearches.Findings)
+        case copied(BlobDigest, for: TreeCopies.Owner, holders: [NodeID])
+    }
+
+    /// The deadlines of its parts.
+    enum Timer: Sendable {
+        case search(UInt64)
+        case copy(UInt64)
+        case repair
+        case sweep
+    }
+
+    /// How many of the highest-ranked peers the first wave of a search asks.
+    private static let likelyRanks = 3
+    /// How many hints are remembered.
+    private static let hintsMax = 64
+
+    private let mutation: NodeMutation?
+    private(set) var index = TreeIndex()
+    private(set) var stored: TreeRetention
+    private(set) var fetches = TreeFetches()
+    private(set) var searches = TreeSearches()
+    private(set) var copies: TreeCopies
+    private(set) var repair: TreeRepair
+    /// The reachable peers that have `FeatureLevel.files`.
+    private var peers: [NodeID] = []
+    private var hints: [(tree: BlobDigest, holder: NodeID)] = []
+    private var counter: QueryCounter
+    /// Whether the store has said which trees it has; until then peers get no answer.
+    private var hasInventory = false
+
+    init(_ configuration: NodeConfiguration, _ table: TableReplica, counter: QueryCounter) {
+        let timing = BlobTiming(profile: configuration.profile)
+        mutation = configuration.mutation
+        stored = TreeRetention(timing: timing)
+        copies = TreeCopies(timing: timing)
+        repair = TreeRepair(timing: timing)
+        self.counter = counter
+        for record in table.records { _ = index.update(record.id, record) }
+    }
+
+    // MARK: The rest of the node
+
+    /// Carries out a command.
+    mutating func handle(_ command: Command, at now: Instant) -> [Action] {
+        switch command {
+        case .need(let tree):
+            guard stored[tree] == nil else { return [.treeArrived(tree)] }
+            return fetches.need(tree, isNeeded: true, peers: peers)
+        case .copy(let tree, let owner, let count):
+            return copy(tree, for: owner, count: count, at: now)
+        case .locate(let tree, let owner): return search([tree], for: owner, at: now)
+        case .hint(let tree, let holder):
+            hints = hints.suffix(TreeService.hintsMax - 1) + [(tree, holder)]
+            return []
+        case .findSources(let tree, let tried):
+            return search([tree], for: .fetch, excluding: tried, at: now)
+        case .check(let trees): return search(trees, for: .repair, at: now)
+        case .found(let findings): return found(findings, at: now)
+        case .copied(let tree, let owner, let holders):
+            return copied(tree, for: owner, holders: holders, at: now)
+        }
+    }
+
+    /// A task's record has changed; it is `nil` when the task was collected.
+    mutating func taskChanged(_ task: TaskID, _ record: TaskRecord?, at now: Instant) -> [Action] {
+        index.update(task, record).flatMap { tree in
+            stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)
+        }
+    }
+
+    /// These peers are reachable and have `FeatureLevel.files`.
+    mutating func peersChanged(_ peers: [NodeID], at now: Instant) -> [Action] {
+        guard peers != self.peers else { return [] }
+        self.peers = peers
+        return stored.count > 0 ? repair.rescan(at: now) : []
+    }
+
+    /// The node has got a lease, or has lost it.
+    mutating func setInTouch(_ isInTouch: Bool, at now: Instant) {
+        stored.setInTouch(isInTouch, at: now)
+    }
+
+    /// A peer's task table is equal to this node's.
+    mutating func tableAgreed() { stored.tableAgreed() }
+
+    /// The node is leaving; `repair.isHandoverOver` says when it may go on.
+    mutating func startHandover(at now: Instant) -> [Action] {
+        repair.startHandover(hasTrees: stored.count > 0, at: now)
+    }
+
+    /// The node stays after all.
+    mutating func cancelHandover() { repair.cancelHandover() }
+
+    /// What the table needs those stored trees for that no other node is known to have.
+    var unshared: [TreeIndex.Use] {
+        stored.digests.compactMap { repair.partner(of: $0) == nil ? index[$0] : nil }
+    }
+
+    /// Acts on a deadline, if it still matters.
+    mutating func expired(_ timer: Timer, at now: Instant) -> [Action] {
+        switch timer {
+        case .search(let id): return searches.expired(id, peers: peers, at: now)
+        case .copy(let id): return copies.poll(id, peers: peers, at: now)
+        case .repair:
+            let targets = mutation.isOn(.skipsRepair) ? [] : peers
+            return repair.expired(stored, index, peers: targets, at: now)
+        case .sweep:
+            let (dropped, timers) = stored.sweep(
+                index, hasPeers: !peers.isEmpty, isInUse: copies.isCopying, at: now)
+            for tree in dropped { repair.setPartner(nil, of: tree.digest) }
+            return dropped.isEmpty ? timers : timers + [.store(.drop(dropped))]
+        }
+    }
+
+    // MARK: The store
+
+    /// Takes in what the store reports about trees; other events are ignored.
+    mutating func handle(_ event: BlobEvent, at now: Instant) -> [Action] {
+        switch event {
+        case .inventory(let trees):
+            hasInventory = true
+            return trees.flatMap { add($0, at: now) }
+        case .stored(let tree): return add(tree, at: now)
+        case .lost(let trees): return trees.flatMap { lost($0) }
+        case .progress(.tree(let tree), let bytes):
+            fetches.progress(tree, receivedBytes: bytes)
+            return []
+        case .fetched(.tree(let tree), let result):
+            if result == .complete, stored[tree] != nil, let source = fetches.source(of: tree) {
+                repair.setPartner(source, of: tree)
+            }
+            return fetches.fetched(tree, result, peers: peers)
+        case .usage(let used, let budget):
+            return stored.usage(usedBytes: used, budgetBytes: budget, at: now)
+        case .progress, .fetched, .outputsStored, .snapshotTaken: return []
+        }
+    }
+
+    private mutating func add(_ tree: StoredTree, at now: Instant) -> [Action] {
+        let timers = stored.add(tree, isNamed: isProtected(tree.digest), at: now)
+        return timers + watch(tree.digest, at: now) + fetches.stored(tree.digest)
+    }
+
+    /// A damaged tree that a task names is fetched again, since its other holders may count on it.
+    private mutating func lost(_ tree: BlobDigest) -> [Action] {
+        stored.remove(tree)
+        repair.setPartner(nil, of: tree)
+        guard index[tree] != nil, !mutation.isOn(.skipsRepair) else { return [] }
+        return fetches.need(tree, isNeeded: false, peers: peers)
+    }
+
+    private func isProtected(_ tree: BlobDigest) -> Bool {
+        index[tree] != nil && !mutation.isOn(.dropsNamedTrees)
+    }
+
+    private mutating func watch(_ tree: BlobDigest, at now: Instant) -> [Action] {
+        guard stored[tree] != nil, let use = index[tree] else { return [] }
+        return repair.watch(tree, isPinned: use.isPinned, at: now)
+    }
+
+    // MARK: Peers
+
+    /// Takes in a peer's message about trees; other messages are ignored.
+    mutating func received(
+        _ message: BlobMessage, from peer: NodeID, isLeaving: Bool, at now: Instant
+    ) -> [Action] {
+        switch message {
+        case .query(let id, let trees) where hasInventory:
+            let held = trees.filter { stored[$0] != nil }
+            return [.send(blobs: .holdings(id, held, isLeaving: isLeaving), to: peer)]
+        case .holdings(let id, let trees, let isPeerLeaving):
+            return searches.answered(
+                id, by: peer, holding: trees, isLeaving: isPeerLeaving, peers: peers, at: now)
+        case .keep(let id, let request) where hasInventory:
+            guard !isLeaving, accepts(request) else {
+                return [.send(blobs: .kept(id, .refused, receivedBytes: 0), to: peer)]
+            }
+            guard stored[request.tree] != nil else {
+                return fetches.keep(request, for: peer, wait: id, peers: peers)
+            }
+            stored.promise(request.tree, at: now)
+            return [.send(blobs: .kept(id, .stored, receivedBytes: 0), to: peer)]
+        case .kept(let id, let state, let bytes):
+            return copies.answered(id, by: peer, state, receivedBytes: bytes, peers: peers, at: now)
+        default: return []
+        }
+    }
+
+    private func accepts(_ request: BlobMessage.KeepRequest) -> Bool {
+        request.isUrgent || stored[request.tree] != nil || fetches.isFetching(request.tree)
+            || stored.hasSpareRoom(for: fetches.promisedBytes &+ request.diskBytes)
+    }
+
+    // MARK: Searches and copies
+
+    private mutating func search(
+        _ trees: [BlobDigest], for owner: TreeSearches.Owner, excluding excluded: [NodeID] = [],
+        at now: Instant
+    ) -> [Action] {
+        let reachable = Set(peers)
+        let questions = trees.map { tree -> (tree: BlobDigest, likely: [NodeID]) in
+            if owner == .repair, let partner = repair.partner(of: tree), reachable.contains(partner)
+            {
+                return (tree, [partner])
+            }
+            var likely = Array(Rendezvous.ranked(peers, for: tree).prefix(TreeService.likelyRanks))
+            let known = index[tree]?.likelyHolder ?? hints.last { $0.tree == tree }?.holder
+            if let known, reachable.contains(known), !likely.contains(known) {
+                likely.append(known)
+            }
+            return (tree, likely)
+        }
+        return searches.start(
+            counter.next(), for: owner, questions, excluding: excluded, peers: peers, at: now)
+    }
+
+    private mutating func found(_ findings: TreeSearches.Findings, at now: Instant) -> [Action] {
+        guard let tree = findings.trees.first else { return [] }
+        let holders = findings.holders[tree] ?? []
+        switch findings.owner {
+        case .client(let request): return [.replyHolders(request, holders)]
+        case .submission(let request): return [.inputsCopied(request, copies: holders.count)]
+        case .fetch: return fetches.found(holders.filter(peers.contains), of: tree, peers: peers)
+        case .repair: return repair.checked(findings, stored, index, at: now)
+        }
+    }
+
+    private mutating func copy(
+        _ tree: BlobDigest, for owner: TreeCopies.Owner, count: Int, at now: Instant
+    ) -> [Action] {
+        var isUrgent = true
+        if case .repair = owner { isUrgent = index[tree]?.isPinned == true }
+        if case .submission(let request) = owner, mutation.isOn(.acknowledgesBeforeCopy) {
+            return [.inputsCopied(request, copies: count)]
+        }
+        let request = BlobMessage.KeepRequest(
+            tree: tree, diskBytes: stored[tree]?.diskBytes ?? 0, isUrgent: isUrgent)
+        return copies.start(
+            counter.next(), for: owner, request, wanted: count - 1, peers: peers, at: now)
+    }
+
+    private mutating func copied(
+        _ tree: BlobDigest, for owner: TreeCopies.Owner, holders: [NodeID], at now: Instant
+    ) -> [Action] {
+        let isHere = stored[tree] != nil
+        if isHere, let partner = holders.first { repair.setPartner(partner, of: tree) }
+        let count = holders.count + (isHere ? 1 : 0)
+        switch owner {
+        case .client(let request):
+            stored.promise(tree, at: now)
+            return [.reply(request, .treeCopies(count))]
+        case .submission(let request): return [.inputsCopied(request, copies: count)]
+        case .outputs(let container): return [.supervisor(.outputCopied(container, tree))]
+        case .repair: return repair.copied(isStored: !holders.isEmpty, stored, index, at: now)
+        }
+    }
+}

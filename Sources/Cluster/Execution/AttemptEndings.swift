@@ -1,0 +1,184 @@
+import Model
+
+/// Takes each attempt from its program's exit to its close or release.
+///
+/// The order is: store the outputs, write the terminal row, copy the outputs to a second node, tell the
+/// lock. Both waits are bounded, and a lost lease ends neither: the program's result stands.
+struct AttemptEndings: Sendable {
+    private enum Step: Sendable {
+        /// The store is reading the container.
+        case storing(Allocation, ExitStatus)
+        /// The row is written, and the lock is told once these trees are copied.
+        case copying(Set<BlobDigest>, settlement: Action)
+    }
+
+    /// How long a task's last attempt waits for the copy of a mere log.
+    ///
+    /// If its node is lost meanwhile, the lock closes such a task as lost, whatever the row says.
+    static let lastLogWait: Duration = .seconds(1)
+
+    private let timing: BlobTiming
+    private var steps: [ContainerID: Step] = [:]
+    /// The attempts among those whose claim no session of this node holds.
+    private var unclaimed: Set<ContainerID> = []
+
+    init(timing: BlobTiming) {
+        self.timing = timing
+    }
+
+    /// Whether the store may still read the container.
+    func isStoring(_ id: ContainerID) -> Bool {
+        if case .storing = steps[id] { true } else { false }
+    }
+
+    // MARK: Events
+
+    /// The program has exited; with a failure, it never started.
+    mutating func begin(
+        _ allocation: Allocation, _ exit: ExitStatus, failure: String?,
+        _ context: ExecutionContext, _ table: TableReplica
+    ) -> [Action] {
+        let (id, spec) = (allocation.id, allocation.spec)
+        let row = table.attempt(id)
+        let reported = row?.outputs ?? AttemptOutputs()
+        // An earlier daemon may have reported the end already, and its outputs stand.
+        let isReported = !reported.isEmpty || row.map { $0.phase > .lost } ?? false
+        guard failure == nil, allocation.phase != .creating, !isReported,
+            allocation.endCause != .forfeited,
+            spec.files != nil || context.storesLogs
+        else { return report(allocation, exit, reason: failure ?? "", reported, context) }
+        var allocation = allocation
+        allocation.ended = allocation.ended ?? context.wallTime
+        steps[id] = .storing(allocation, exit)
+        // A task that is handed back starts over elsewhere, and must not wait for its files.
+        let files = allocation.endCause == .handedBack ? nil : spec.files
+        let wait = files == nil ? timing.logStoreWait : timing.storeWait
+        let needsMark = files != nil || !context.isLeaseHeld
+        return (needsMark ? markExit(of: id, table) : []) + [
+            .timer(.supervisor(.storeOverdue(id)), due: context.now + wait),
+            .store(.storeOutputs(id, files)),
+        ]
+    }
+
+    /// Goes on with an attempt whose row an earlier daemon wrote, and whose container is gone.
+    mutating func resume(_ id: ContainerID, of record: TaskRecord) -> [Action] {
+        let trees = record.latestAttempt?.outputs.trees ?? []
+        // Until a session keeps the claim.
+        unclaimed.insert(id)
+        return copy(trees, of: id, then: .lock(LeaseKeeper.giveBack(id, record)))
+    }
+
+    /// The store has answered; a late answer changes nothing.
+    mutating func stored(
+        _ id: ContainerID, _ outputs: AttemptOutputs, _ context: ExecutionContext
+    ) -> [Action] {
+        guard case .storing(let allocation, let exit) = steps[id] else { return [] }
+        return report(allocation, exit, reason: "", outputs, context)
+    }
+
+    /// The store has not answered in time: the exit stands without outputs.
+    mutating func storeOverdue(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
+        guard case .storing(let allocation, _) = steps[id] else { return [] }
+        var outputs = AttemptOutputs()
+        if allocation.spec.files != nil, allocation.endCause != .handedBack {
+            outputs.failure = AttemptReason.storeTimedOut(after: timing.storeWait)
+        }
+        let text = "task \(id.task): storing its outputs has timed out; check the disk"
+        return [.notice(.warning, text)] + stored(id, outputs, context)
+    }
+
+    /// The wait for one tree's copy is over, with or without success.
+    mutating func copied(_ tree: BlobDigest, of id: ContainerID) -> [Action] {
+        guard case .copying(var trees, let settlement) = steps[id] else { return [] }
+        trees.remove(tree)
+        steps[id] = .copying(trees, settlement: settlement)
+        return trees.isEmpty ? endCopyWait(id) : []
+    }
+
+    /// Tells the lock without waiting any longer; the copies go on.
+    mutating func endCopyWait(_ id: ContainerID) -> [Action] {
+        guard case .copying(_, let settlement) = steps[id] else { return [] }
+        return settle(id, settlement)
+    }
+
+    /// No session holds the claim any more; `nil` unless the attempt is storing or copying.
+    mutating func forfeit(_ id: ContainerID, _ table: TableReplica) -> [Action]? {
+        guard steps[id] != nil else { return nil }
+        unclaimed.insert(id)
+        return markExit(of: id, table)
+    }
+
+    /// A new session has kept the claim.
+    mutating func claimKept(_ id: ContainerID) { unclaimed.remove(id) }
+
+    // MARK: Steps
+
+    /// Tells the other nodes that the program has exited, so that none of them runs it again.
+    private func markExit(of id: ContainerID, _ table: TableReplica) -> [Action] {
+        guard case .storing(_, let exit) = steps[id], let row = table.attempt(id)?.marking(exit)
+        else { return [] }
+        return [.table(.writeAttempt(id.task, row))]
+    }
+
+    private mutating func report(
+        _ allocation: Allocation, _ exit: ExitStatus, reason: String, _ outputs: AttemptOutputs,
+        _ context: ExecutionContext
+    ) -> [Action] {
+        let id = allocation.id
+        let ending = AttemptReport(allocation, context, outputs: outputs)
+            .exited(exit, reason: reason)
+        let removal: Action =
+            switch allocation.endCause {
+            case .timedOut where exit.code != 0, nil: .supervisor(.removeOnceStored(id))
+            // If the cause could not be recorded, a restarted daemon would take the container's
+            // exit for the program's own, or for a success.
+            case .forfeited, .handedBack, .canceled, .timedOut: .container(id, .remove)
+            }
+        guard !outputs.trees.isEmpty, allocation.endCause != .forfeited else {
+            return ending.row + settle(id, ending.settlement) + [removal]
+        }
+        var actions = ending.row + copy(outputs.trees, of: id, then: ending.settlement) + [removal]
+        if outputs.files == nil, !allocation.runsAgain(after: .loss) {
+            let due = context.now + AttemptEndings.lastLogWait
+            actions.append(.timer(.supervisor(.copyOverdue(id)), due: due))
+        }
+        return actions
+    }
+
+    private mutating func copy(
+        _ trees: [FileTree], of id: ContainerID, then settlement: Action
+    ) -> [Action] {
+        steps[id] = .copying(Set(trees.map(\.digest)), settlement: settlement)
+        return trees.map { .trees(.copy($0.digest, for: .outputs(id), copies: 2)) }
+    }
+
+    private mutating func settle(_ id: ContainerID, _ settlement: Action) -> [Action] {
+        steps[id] = nil
+        // Without the claim, whoever gets the task next closes it by its row.
+        return [unclaimed.remove(id) == nil ? settlement : .supervisor(.forfeit(id))]
+    }
+}
+
+extension AttemptRow {
+    /// What the attempt has left in the blob store.
+    var outputs: AttemptOutputs { AttemptOutputs.split(reason).outputs }
+
+    /// Whether the program has exited, and its node is still storing the outputs.
+    var isStoringOutputs: Bool { phase == .running && exit != nil }
+
+    /// This row with `isStoringOutputs`; `nil` when it has that already, or is terminal.
+    fileprivate func marking(_ exit: ExitStatus) -> AttemptRow? {
+        guard !phase.isTerminal, !isStoringOutputs else { return nil }
+        var row = self
+        row.phase = .running
+        row.exit = exit
+        // Of two rows in one phase the larger encoding wins, and that starts with the low bits of its
+        // length. Empty fields after the reason change the length and nothing else.
+        for _ in 0...128 {
+            var joined = self
+            if joined.join(row) { return row }
+            row.reason += "\0"
+        }
+        return nil
+    }
+}

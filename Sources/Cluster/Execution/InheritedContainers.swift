@@ -1,0 +1,45 @@
+import Model
+
+/// The containers of an earlier daemon that no claim accounts for yet.
+struct InheritedContainers: Sendable {
+    /// Those that the runner found, until `beginAdoption`.
+    private var found: [AdoptedContainer]
+    private var isAdopting = false
+    /// Those that belong to no known claim, and are being killed.
+    private var orphans: Set<ContainerID> = []
+
+    init(_ containers: [AdoptedContainer]) {
+        found = containers
+    }
+
+    /// Whether one of them may be alive.
+    var mayBeAlive: Bool { isAdopting || !orphans.isEmpty }
+
+    /// Returns the containers, once.
+    mutating func beginAdoption() -> [AdoptedContainer] {
+        isAdopting = true
+        defer { found = [] }
+        return found
+    }
+
+    /// Every container is adopted or discarded.
+    mutating func endAdoption() { isAdopting = false }
+
+    /// Disposes of a container whose attempt is not in the table, or whose task has ended.
+    mutating func discard(_ container: AdoptedContainer) -> [Action] {
+        let id = container.id
+        switch container.state {
+        case .created, .started, .noted, .used, .stopped:
+            orphans.insert(id)
+            // Peers may tell the table of the attempt before the next daemon looks.
+            return [.container(id, .noteEnd(.forfeited)), .container(id, .kill)]
+        case .exited, .failed, .vanished, .declined:
+            return [.container(id, .remove)]
+        }
+    }
+
+    /// A container without an allocation has ended.
+    mutating func ended(_ id: ContainerID) -> [Action] {
+        orphans.remove(id) == nil ? [] : [.unleasedContainerEnded]
+    }
+}

@@ -1,0 +1,70 @@
+import Gossip
+import Model
+
+/// Routes what the blob store reports, and what peers say about file trees.
+extension Node {
+    mutating func blobs(_ event: BlobEvent, at now: Instant, emit: (NodeEffect) -> Void) {
+        switch event {
+        case .progress(.image(let image), let bytes):
+            images(.progress(image, receivedBytes: bytes), at: now, emit: emit)
+        case .fetched(.image(let image), let result):
+            images(.fetched(image, result), at: now, emit: emit)
+        case .outputsStored(let container, let outputs):
+            supervisor(.outputsStored(container, outputs), at: now, emit: emit)
+        case .snapshotTaken(let id, let result):
+            perform(snapshots.finish(id, result), at: now, emit: emit)
+        case .inventory, .stored, .lost, .progress, .fetched, .usage:
+            perform(trees.handle(event, at: now), at: now, emit: emit)
+        }
+    }
+
+    mutating func received(blobs bytes: [UInt8], from peer: NodeID, at now: Instant) -> [Action] {
+        guard features.isEnabled, let message = try? BlobMessage(decoding: bytes) else {
+            return [.drop("malformed blob message")]
+        }
+        switch message {
+        case .query, .holdings, .keep, .kept:
+            return trees.received(message, from: peer, isLeaving: lifecycle.isDeparting, at: now)
+        case .snapshotQuery, .snapshotAnswer:
+            return snapshots.received(message, from: peer, table, &queryCounter, at: now)
+        case .forgotten(let node, let incarnation):
+            return features.learnForgotten(node, incarnation: incarnation)
+        }
+    }
+
+    /// Tells the parts that move blobs which of the reachable peers have `FeatureLevel.files`.
+    mutating func shareFeatures(_ peers: [NodeID], at now: Instant, emit: (NodeEffect) -> Void) {
+        let news = features.update(membership, reachable: peers)
+        images.blobPeers = features.peers
+        perform(trees.peersChanged(features.peers, at: now) + news, at: now, emit: emit)
+    }
+
+    /// Keeps the index of named trees, and the versions that may join, in step with a task's record.
+    mutating func indexTrees(of task: TaskID, at now: Instant, emit: (NodeEffect) -> Void) {
+        perform(trees.taskChanged(task, table.record(task), at: now), at: now, emit: emit)
+        membership.requiredFeatures = trees.index.requiredFeatures
+    }
+
+    /// A member and its address, for the driver.
+    func blobPeer(_ node: NodeID) -> BlobPeer? {
+        membership.member(node).map { BlobPeer(node: node, address: $0.address) }
+    }
+
+    mutating func fetch(
+        _ root: BlobRoot, from source: NodeID, at now: Instant, emit: (NodeEffect) -> Void
+    ) {
+        guard let peer = blobPeer(source) else {
+            return blobs(.fetched(root, .missing), at: now, emit: emit)
+        }
+        emit(.blobs(.fetch(root, from: peer)))
+    }
+
+    mutating func treeArrived(_ tree: BlobDigest, at now: Instant) -> [Action] {
+        supervisor.arrived(.tree(tree), at: now) + logs.treeArrived(tree)
+    }
+
+    mutating func treeUnavailable(_ tree: BlobDigest, cause: String, at now: Instant) -> [Action] {
+        supervisor.inputsFailed(tree, cause: cause, executionContext(at: now), table, membership)
+            + logs.treeUnavailable(tree, table, membership, &queryCounter, at: now)
+    }
+}
