@@ -19,7 +19,7 @@ package final class Transport: @unchecked Sendable {
     private var listener: StreamListener?
     private var peers: [PeerConnection.Destination: PeerConnection] = [:]
     private var sweeping: RepeatedTask?
-    private var blobs: (server: BlobServer, client: BlobClient)?
+    private(set) var blobs: (server: BlobServer, client: BlobClient)?
 
     /// Makes a closed transport; its sockets will live on the loop.
     package init(
@@ -43,9 +43,6 @@ package final class Transport: @unchecked Sendable {
 
     /// How many connections this node has opened, or is about to.
     package var outgoingCount: Int { peers.values.count { !$0.isLent } }
-
-    /// How many blob connections peers have open.
-    var incomingBlobCount: Int { blobs?.server.count ?? 0 }
 
     /// Serves blobs to members on the same port; to be called once, before `open`.
     ///

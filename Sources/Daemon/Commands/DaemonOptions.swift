@@ -121,7 +121,11 @@ struct DaemonOptions: ParsableArguments {
     var runtime: String?
 
     @Option(
-        help: ArgumentHelp("Time to keep finished tasks (default: 1h).", valueName: "duration"))
+        help: ArgumentHelp(
+            """
+            Time to keep finished tasks, however many there are (default: 7d, but at most the \
+            newest 50,000).
+            """, valueName: "duration"))
     var retain: String?
 
     @Option(
@@ -136,6 +140,14 @@ struct DaemonOptions: ParsableArguments {
         help: ArgumentHelp(
             "Disk space limit for images on this node (default: 20G).", valueName: "size"))
     var imageMax: String?
+
+    @Option(
+        help: ArgumentHelp(
+            """
+            Disk space limit for task inputs, outputs and stored logs on this node (default: a \
+            quarter of the data directory's file system).
+            """, valueName: "size"))
+    var filesMax: String?
 
     @Option(
         help: ArgumentHelp(
@@ -181,7 +193,8 @@ struct DaemonOptions: ParsableArguments {
             ("allow-volume", allowVolume), ("allow-cap", allowCap),
             ("allow-host-network", [allowHostNetwork ? "true" : nil]),
             ("runtime", [runtime]), ("retain", [retain]),
-            ("log-max", [logMax]), ("image-max", [imageMax]), ("log-level", [logLevel]),
+            ("log-max", [logMax]), ("image-max", [imageMax]), ("files-max", [filesMax]),
+            ("log-level", [logLevel]),
             ("default-registry", [defaultRegistry]), ("no-tasks", [noTasks ? "true" : nil]),
         ]
         var given: [String: [String]] = [:]

@@ -20,6 +20,8 @@ final class NodeDriver: @unchecked Sendable {
     private let copies: LogCopyStore
     /// This node's images.
     let images: ImageService
+    /// This node's blobs, and those of its peers.
+    let blobs: BlobService
     let dataDirectory: String
     let logger: Logger
     private var store: DurableStore?
@@ -27,16 +29,14 @@ final class NodeDriver: @unchecked Sendable {
     private var wake: (due: Instant, task: Scheduled<Void>)?
     private var replies: [RequestID: EventLoopPromise<NodeReply>] = [:]
     private var lastRequest: UInt64 = 0
-    private var watchers: [TaskID: [UInt64: EventLoopPromise<Void>]] = [:]
-    private var lastWatcher: UInt64 = 0
-    private var followers: [UInt64: AsyncStream<ClusterEvent>.Continuation] = [:]
-    private var counters: [Counter: UInt64] = [:]
+    private let changes: ChangeFeed
+    private var journal: NodeJournal
+    /// Runs `blobs` while the node lives.
+    private var blobTask: Task<Void, Never>?
     /// The membership view, once an effect of the present event has asked for it.
     private var knownMembers: [NodeStatus]?
     /// The members' names, likewise.
     private var knownNames: MemberNames?
-    /// Who led the lock when that was logged last.
-    private var lastLeader: NodeID?
     /// Called once the node has left its cluster, or must not go on.
     private var endHandler: (@Sendable () -> Void)?
     /// Why the node must not go on, if so.
@@ -64,6 +64,10 @@ final class NodeDriver: @unchecked Sendable {
         dataDirectory: String, logger: Logger
     ) {
         self.images = ImageService(store: images)
+        blobs = BlobService(
+            images: self.images, runner: runner, transport: transport, logger: logger)
+        changes = ChangeFeed(loop: loop)
+        journal = NodeJournal(logger: logger)
         self.dataDirectory = dataDirectory
         copies = LogCopyStore(directory: "\(dataDirectory)/log-copies")
         self.loop = loop
@@ -94,9 +98,8 @@ final class NodeDriver: @unchecked Sendable {
             }
             _ = loop.scheduleRepeatedTask(
                 initialDelay: NodeDriver.silenceMax, delay: NodeDriver.silenceMax
-            ) { [self] _ in
-                for follower in followers.values { follower.yield(.nothing) }
-            }
+            ) { [self] _ in changes.publish { .nothing } }
+            blobTask = Task { [self] in await blobs.run(report: report) }
         }.get()
         if let runner {
             // A failure is reported by the first task that needs it.
@@ -120,10 +123,8 @@ final class NodeDriver: @unchecked Sendable {
             node = nil
             for promise in replies.values { promise.fail(CancellationError()) }
             replies = [:]
-            let waiting = watchers.values.flatMap(\.values)
-            watchers = [:]
-            for promise in waiting { promise.fail(CancellationError()) }
-            for follower in followers.values { follower.finish() }
+            changes.finish()
+            blobTask?.cancel()
         }.get()
     }
 
@@ -160,7 +161,7 @@ final class NodeDriver: @unchecked Sendable {
                 return node?.ask { $0.standing(ofKey: key) }
                     ?? .stranger(key, frameSizeBytesMax: 0)
             },
-            refused: { [self] in count(.streamsRefused($0)) },
+            refused: { [self] in journal.count(.streamsRefused($0)) },
             ended: { [self] in handle(.streamEnded($0)) })
     }
 
@@ -216,6 +217,11 @@ final class NodeDriver: @unchecked Sendable {
         }.get()
     }
 
+    /// Queues an event for the node, from any thread; never within the handling of another one.
+    @Sendable private func report(_ event: NodeEvent) {
+        loop.execute { [self] in handle(event) }
+    }
+
     private func handle(_ event: NodeEvent) {
         guard let node else { return }
         var effects: [NodeEffect] = []
@@ -242,7 +248,7 @@ final class NodeDriver: @unchecked Sendable {
     private func perform(_ effect: NodeEffect) {
         switch effect {
         case .send(let bytes, let peer, let node, let channel):
-            count(channel == .datagram ? .datagramsSent : .framesSent)
+            journal.count(channel == .datagram ? .datagramsSent : .framesSent)
             transport.send(bytes, to: peer, of: node, via: channel)
         case .persist(let writes, let ticket):
             store?.submit(writes, ticket)
@@ -257,11 +263,9 @@ final class NodeDriver: @unchecked Sendable {
         case .measure(let id, let container):
             measure(id, container)
         case .image(let command):
-            Task { [self] in
-                let event = await images.perform(command)
-                loop.execute { [self] in handle(.image(event)) }
-            }
-        case .blobs: break
+            Task { [self] in report(.image(await images.perform(command))) }
+        case .blobs(let command):
+            blobs.perform(command, report: report)
         case .call(let id, let container, let key, let command):
             call(id, container, key, command)
         case .keepKey(let key):
@@ -279,13 +283,9 @@ final class NodeDriver: @unchecked Sendable {
     private func readLog(
         _ read: LogReadID, _ id: ContainerID, _ start: LogStart, _ wait: Duration
     ) {
-        guard let runner else {
-            // Not within the handling of the event that asked: its other effects come first.
-            return loop.execute { [self] in handle(.logRead(read, nil)) }
-        }
+        guard let runner else { return report(.logRead(read, nil)) }
         Task { [self] in
-            let chunk = await runner.readLog(id, from: start, waitAtMost: wait)
-            loop.execute { [self] in handle(.logRead(read, chunk)) }
+            report(.logRead(read, await runner.readLog(id, from: start, waitAtMost: wait)))
         }
     }
 
@@ -294,19 +294,13 @@ final class NodeDriver: @unchecked Sendable {
         case .keep(let chunk): copies.keep(chunk, of: id)
         case .remove: copies.remove(id)
         case .read(let read, let start):
-            copies.read(id, from: start) { [self] chunk in
-                loop.execute { [self] in handle(.logRead(read, chunk)) }
-            }
+            copies.read(id, from: start) { [self] in report(.logRead(read, $0)) }
         }
     }
 
     private func measure(_ id: MeasureID, _ container: ContainerID) {
-        guard let runner else {
-            return loop.execute { [self] in handle(.measured(id, nil)) }
-        }
-        runner.measure(container) { [self] sample in
-            loop.execute { [self] in handle(.measured(id, sample)) }
-        }
+        guard let runner else { return report(.measured(id, nil)) }
+        runner.measure(container) { [self] in report(.measured(id, $0)) }
     }
 
     private func call(
@@ -314,47 +308,18 @@ final class NodeDriver: @unchecked Sendable {
         _ command: ExecSessionCommand
     ) {
         guard let runner else {
-            let answer = ExecSessionReply.refused(.gone, "this node runs no tasks")
-            return loop.execute { [self] in handle(.called(id, answer)) }
+            return report(.called(id, .refused(.gone, "this node runs no tasks")))
         }
-        runner.call(container, key, command) { [self] answer in
-            loop.execute { [self] in handle(.called(id, answer)) }
-        }
+        runner.call(container, key, command) { [self] in report(.called(id, $0)) }
     }
 
     private func observe(_ observation: Observation) {
-        switch observation {
-        case .taskChanged(let id): taskChanged(id)
-        case .memberChanged(let id, let state):
-            logger.info(
-                "member changed",
-                metadata: [
-                    "name": "\(names[id])", "node": "\(id)", "state": "\(state.rawValue)",
-                ])
-            guard !followers.isEmpty, let status = members.first(where: { $0.id == id })
-            else { return }
-            for follower in followers.values { follower.yield(.member(status)) }
-        case .dropped(let reason): count(.packetsDropped(reason: reason))
-        case .claimsRequested(let number): count(.claimsRequested, by: UInt64(number))
-        case .claimGranted(let task, let token):
-            count(.claimsGranted)
-            logger.debug("claimed", metadata: ["task": "\(task)", "token": "\(token)"])
-        case .claimDenied: count(.claimsDenied)
-        case .leaseLapsed(let session):
-            count(.leasesLapsed)
-            logger.warning("lease lapsed", metadata: ["session": "\(session)"])
-        case .leaseExtended: count(.leasesExtended)
-        case .lockLeader(let leader):
-            logLeader(leader)
-        case .votersChanged(let voters):
-            let list = voters.map { names[$0] }.joined(separator: ", ")
-            logger.info("voters changed", metadata: ["voters": "\(list)"])
-        case .notice(let severity, let text):
-            switch severity {
-            case .info: logger.info("\(text)")
-            case .warning: logger.warning("\(text)")
-            case .error: logger.error("\(text)")
-            }
+        journal.record(observation) { names }
+        if case .taskChanged(let id) = observation {
+            changes.wakeWatchers(of: id)
+            changes.publish { node?.ask { $0.task(id) }.map(ClusterEvent.task) }
+        } else if case .memberChanged(let id, _) = observation {
+            changes.publish { members.first { $0.id == id }.map(ClusterEvent.member) }
         }
     }
 
@@ -371,41 +336,17 @@ final class NodeDriver: @unchecked Sendable {
         return names
     }
 
-    private func logLeader(_ leader: NodeID?) {
-        let name = (leader ?? lastLeader).map { names[$0] } ?? "unknown"
-        let news: Logger.Message =
-            if leader == nil {
-                "lock leader lost"
-            } else if leader == lastLeader {
-                "lock leader is back"
-            } else {
-                "lock leader changed"
-            }
-        logger.info(news, metadata: ["leader": "\(name)"])
-        lastLeader = leader ?? lastLeader
-    }
-
-    private func count(_ name: Counter, by number: UInt64 = 1) {
-        counters[name, default: 0] += number
-    }
-
     /// How many streams of events are open.
     func followerCount() async throws -> Int {
-        try await loop.submit { [self] in followers.count }.get()
+        try await loop.submit { [self] in changes.followerCount }.get()
     }
 
     /// The counters so far.
     func metrics() async throws -> [Counter: UInt64] {
-        try await loop.submit { [self] in counters }.get()
+        try await loop.submit { [self] in journal.counters }.get()
     }
 
     // MARK: Watching
-
-    private func taskChanged(_ id: TaskID) {
-        for promise in (watchers.removeValue(forKey: id) ?? [:]).values { promise.succeed() }
-        guard !followers.isEmpty, let status = node?.ask({ $0.task(id) }) else { return }
-        for follower in followers.values { follower.yield(.task(status)) }
-    }
 
     /// Waits until a task fulfils a condition, or the time is up; returns the task as it is then.
     ///
@@ -424,24 +365,11 @@ final class NodeDriver: @unchecked Sendable {
                 guard let status, !condition(status), left > .zero else {
                     return (status, nil as EventLoopFuture<Void>?)
                 }
-                return (status, watch(id, atMost: left))
+                return (status, changes.watch(id, atMost: left))
             }.get()
             guard let change else { return status }
             try await change.get()
         }
-    }
-
-    private func watch(_ id: TaskID, atMost limit: Duration) -> EventLoopFuture<Void> {
-        lastWatcher += 1
-        let number = lastWatcher
-        let promise = loop.makePromise(of: Void.self)
-        watchers[id, default: [:]][number] = promise
-        let timer = loop.scheduleTask(in: .nanoseconds(limit.nanoseconds)) { [self] in
-            if let promise = watchers[id]?.removeValue(forKey: number) { promise.succeed() }
-            if watchers[id]?.isEmpty == true { watchers[id] = nil }
-        }
-        promise.futureResult.assumeIsolated().whenComplete { _ in timer.cancel() }
-        return promise.futureResult
     }
 
     /// All changes from now on; slow readers lose the oldest.
@@ -450,15 +378,10 @@ final class NodeDriver: @unchecked Sendable {
             bufferingPolicy: .bufferingNewest(NodeDriver.eventsWaitingMax))
         try await loop.submit { [self] in
             guard node != nil else { throw CancellationError() }
-            guard followers.count < NodeDriver.followersMax else {
+            guard changes.followerCount < NodeDriver.followersMax else {
                 throw Refusal(.overloaded, "too many open event streams; try again later")
             }
-            lastWatcher += 1
-            let number = lastWatcher
-            followers[number] = continuation
-            continuation.onTermination = { [self] _ in
-                loop.execute { [self] in followers[number] = nil }
-            }
+            changes.add(continuation)
         }.get()
         return stream
     }

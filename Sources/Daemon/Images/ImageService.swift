@@ -39,6 +39,18 @@ actor ImageService {
         }
     }
 
+    /// Lends the writer of an image's blob, in turn with all others who write that blob.
+    ///
+    /// `body` is not called if the blob has arrived meanwhile.
+    func withWriter(
+        for part: ImageDigest, of image: ImageDigest,
+        _ body: @Sendable (BlobWriter) async throws -> Void
+    ) async throws {
+        await takeTurn(at: part)
+        defer { endTurn(at: part) }
+        if let writer = try await takeWriter(for: part, of: image) { try await body(writer) }
+    }
+
     // MARK: What is here
 
     private func stock(of image: ImageDigest) async -> ImageStock {
@@ -87,15 +99,7 @@ actor ImageService {
         await takeTurn(at: part)
         defer { endTurn(at: part) }
         do {
-            let writer: BlobWriter
-            if let index = writers.firstIndex(where: { $0.part == part }) {
-                writer = writers.remove(at: index).writer
-            } else {
-                let missing = try await store.missingBlobs(of: image)
-                // It has come for another image meanwhile.
-                guard missing.contains(where: { $0.digest == part }) else { return .finished }
-                writer = try await store.writer(for: part, of: image)
-            }
+            guard let writer = try await takeWriter(for: part, of: image) else { return .finished }
             // What an earlier source sent is still there: it goes on behind that.
             guard writer.offset == chunk.offset else {
                 keep(writer, part)
@@ -111,6 +115,19 @@ actor ImageService {
         } catch {
             return ImageService.result(of: error)
         }
+    }
+
+    /// The writer of a part whose turn the caller has; `nil` when the part is here.
+    private func takeWriter(
+        for part: ImageDigest, of image: ImageDigest
+    ) async throws(ImageError) -> BlobWriter? {
+        if let index = writers.firstIndex(where: { $0.part == part }) {
+            return writers.remove(at: index).writer
+        }
+        // It may have come for another image meanwhile.
+        let missing = try await store.missingBlobs(of: image)
+        guard missing.contains(where: { $0.digest == part }) else { return nil }
+        return try await store.writer(for: part, of: image)
     }
 
     private func takeTurn(at part: ImageDigest) async {

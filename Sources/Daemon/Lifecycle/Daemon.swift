@@ -123,6 +123,7 @@ enum Daemon {
         } catch {
             throw StartFailure(error.description)
         }
+        BlobStore(dataDirectory: dataDirectory).removeLeftovers()
         _ = consume directory
     }
 
@@ -157,10 +158,12 @@ enum Daemon {
     }
 
     private static func openImages(_ settings: DaemonSettings) throws -> ImageStore {
+        let directory = settings.dataDirectory
+        let blobs = BlobStore(dataDirectory: directory, budgetBytes: settings.filesSizeBytesMax)
         do {
-            return try ContainerRunner.openImages(in: settings.dataDirectory)
+            return try ImageStore(directory: "\(directory)/images", blobs: blobs)
         } catch {
-            throw StartFailure(error.description)
+            throw StartFailure("--data-dir \(directory): could not open the image store: \(error)")
         }
     }
 
@@ -263,7 +266,10 @@ enum Daemon {
         configuration.labels = settings.labels
         configuration.profile = settings.profile
         configuration.policy = settings.policy
-        configuration.retention = settings.retention
+        if let retention = settings.retention {
+            configuration.retention = retention
+            configuration.history.countMax = nil
+        }
         configuration.volumesAllowed = settings.volumesAllowed
         configuration.capabilitiesAllowed = settings.capabilitiesAllowed
         configuration.allowsHostNetwork = settings.allowsHostNetwork

@@ -28,11 +28,14 @@ struct DaemonSettings {
     var capabilitiesAllowed: [String]
     var allowsHostNetwork: Bool
     var runtime: String?
-    var retention: Duration
+    /// How long finished tasks are kept, however many there are; `nil` for the default limits.
+    var retention: Duration?
     /// How much of each task's output is kept, in bytes.
     var logSizeBytesMax: UInt64
     /// How much images take on disk, in bytes.
     var imageSizeBytesMax: UInt64
+    /// How much the files and logs of tasks take on disk; `nil` for a quarter of the file system.
+    var filesSizeBytesMax: UInt64?
     /// The registry for image names that have none, or `docker.io`.
     var defaultRegistry: RegistryHost
     var logLevel: Logger.Level
@@ -44,7 +47,7 @@ struct DaemonSettings {
         "data-dir", "name", "bind", "advertise", "api", "rootfs", "cpus", "memory", "label",
         "profile", "allow-volume", "runtime", "retain", "log-level", "log-max", "no-tasks", "token",
         "allow-cap", "allow-host-network", "image-max", "steal-policy", "api-cert", "api-key",
-        "api-insecure-loopback", "token-file", "default-registry",
+        "api-insecure-loopback", "token-file", "default-registry", "files-max",
     ]
 
     /// Options that may be given several times; in a variable they are parted by commas.
@@ -52,6 +55,9 @@ struct DaemonSettings {
 
     /// The least memory that a node can give: that of the smallest task.
     static let memoryBytesMin: UInt64 = 4 << 20
+
+    /// The least disk space that a node can give to the files of tasks.
+    static let filesSizeBytesMin: UInt64 = 1 << 20
 
     /// Takes what was given on the command line, else what the environment says, else the file.
     init(given: [String: [String]]) throws {
@@ -109,7 +115,7 @@ struct DaemonSettings {
         }
         logLevel = level
         takesTasks = !(try DaemonSettings.flag(last("no-tasks") ?? "false", option: "--no-tasks"))
-        retention = try DaemonSettings.retention(last("retain") ?? "1h")
+        retention = try last("retain").map(DaemonSettings.retention)
         logSizeBytesMax = try DaemonSettings.reading("--log-max") {
             try last("log-max").map { (text) throws(InvalidInput) in try Quantities.bytes(text) }
                 ?? RunnerConfiguration.logSizeBytesUsual
@@ -126,6 +132,7 @@ struct DaemonSettings {
             throw StartFailure(
                 "--image-max: must be at least \(ImagePruner.limitBytesMin >> 20) MiB")
         }
+        filesSizeBytesMax = try last("files-max").map(DaemonSettings.filesSize)
         defaultRegistry = try last("default-registry").map(DaemonSettings.registry) ?? .dockerHub
         capacity = try DaemonSettings.capacity(cpus: last("cpus"), memory: last("memory"))
     }
@@ -222,6 +229,14 @@ struct DaemonSettings {
             throw StartFailure("--retain \(text): must be at most ten years")
         }
         return .seconds(seconds)
+    }
+
+    private static func filesSize(_ text: String) throws -> UInt64 {
+        let bytes = try reading("--files-max") { try Quantities.bytes(text) }
+        guard bytes >= filesSizeBytesMin else {
+            throw StartFailure("--files-max \(text): must be at least 1M")
+        }
+        return bytes
     }
 
     private static func policy(

@@ -119,7 +119,8 @@ struct DataDirectory: ~Copyable {
             "lock", "node.key", "node.key.new", "node.key.next", "node.key.next.new",
             "api.sock", apiCertificateName, "\(apiCertificateName).new", apiTokensName,
             "\(apiTokensName).new",
-            "host-rootfs", "images", "layers", "logs", "run", "log-copies", "lost+found",
+            "blobs", "host-rootfs", "images", "layers", "logs", "run", "log-copies", "lost+found",
+            "empty-logs", "unstored",
             // Of earlier builds.
             "machine-boot", "machine-boot.new",
         ]

@@ -62,7 +62,8 @@ final class BlobSpace: @unchecked Sendable {
     /// Why the disk cannot take this much more without going below its reserve, if so.
     func diskShortage(for diskBytes: UInt64) -> BlobError? {
         guard let disk = DiskSpace(of: directory),
-            disk.isFull || disk.sizeBytes < limits.reserveBytes + diskBytes
+            disk.sizeBytes < limits.reserveBytes + diskBytes
+                || (disk.fileCount ?? .max) < 2 * DiskSpace.fileCountMin
         else { return nil }
         return BlobError(
             .noSpace,

@@ -100,6 +100,9 @@ package final class BlobStore: @unchecked Sendable {
         }
     }
 
+    /// Removes the blobs that wait for a commit; for the store of a stopped daemon. Blocks.
+    package func removeLeftovers() { Files.remove(trees.staged.path) }
+
     // MARK: Uploads
 
     /// Those of the blobs that are not here; the others are kept for a while.

@@ -1,0 +1,208 @@
+import Cluster
+import Logging
+import Model
+import NodeIO
+import Runner
+import Synchronization
+
+/// Performs the core's blob commands, and serves and reads the blobs of peers.
+///
+/// No method blocks: disks, TLS and packing each have threads of their own.
+final class BlobService: Sendable {
+    /// Takes an event for the core, from any thread; events must reach it in the order of the calls.
+    typealias Reporter = @Sendable (NodeEvent) -> Void
+
+    let store: BlobStore
+
+    private let images: ImageService
+    private let runner: ContainerRunner?
+    private let logs: StoredLogs
+    private let client: BlobClient
+    private let traffic = BlobTraffic()
+    private let logger: Logger
+    /// The answers that wait for the inventory, which must reach the core first; then `nil`.
+    private let earlyAnswers = Mutex<[NodeEvent]?>([])
+
+    /// How often leftovers are swept.
+    private static let sweepInterval: Duration = .seconds(60)
+    /// How long a store that could not be listed is left alone.
+    private static let retryInterval: Duration = .seconds(10)
+
+    /// Has the transport serve blobs; it must not be open yet.
+    init(
+        images: ImageService, runner: ContainerRunner?, transport: Transport,
+        limits: BlobLimits = BlobLimits(), logger: Logger
+    ) {
+        store = images.store.blobs
+        self.images = images
+        self.runner = runner
+        self.logger = logger
+        logs = StoredLogs(blobs: store)
+        client = transport.serveBlobs(
+            from: StoreProvider(images: images.store, traffic: traffic), limits: limits)
+    }
+
+    /// Reports the store's inventory and changes, and sweeps it, until the task is canceled.
+    func run(report: @escaping Reporter) async {
+        while await !observe(report) {
+            guard (try? await Task.sleep(for: BlobService.retryInterval)) != nil else { return }
+        }
+        while (try? await Task.sleep(for: BlobService.sweepInterval)) != nil {
+            await store.sweep()
+        }
+        await store.stopObserving()
+    }
+
+    // MARK: For the core
+
+    /// Begins a command; its answers are reported later.
+    func perform(_ command: BlobCommand, report deliver: @escaping Reporter) {
+        let report: Reporter = { [self] event in
+            if earlyAnswers.withLock({ $0?.append(event) }) == nil { deliver(event) }
+        }
+        switch command {
+        case .fetch(let root, let peer):
+            Task { [self] in
+                let result = await fetch(root, from: peer) {
+                    report(.blobs(.progress(root, receivedBytes: $0)))
+                }
+                report(.blobs(.fetched(root, result)))
+            }
+        case .drop(let trees):
+            store.drop(trees.map(TreeRecord.init))
+        case .storeOutputs(let id, let files):
+            guard let runner else {
+                let outputs = AttemptOutputs(failure: files.map { _ in BlobService.noRunner })
+                return report(.blobs(.outputsStored(id, outputs)))
+            }
+            runner.storeOutputs(of: id, files) { report(.blobs(.outputsStored(id, $0))) }
+        case .snapshot(let snapshot, let id, let files, let path):
+            guard let runner else {
+                let refusal = Refusal(.notFound, BlobService.noRunner)
+                return report(.blobs(.snapshotTaken(snapshot, .failure(refusal))))
+            }
+            runner.snapshot(of: id, files, path: path) {
+                report(.blobs(.snapshotTaken(snapshot, $0.mapError(Refusal.init))))
+            }
+        case .readLog(let read, _, let tree, let start):
+            Task { [logs] in report(.logRead(read, await logs.read(tree, from: start))) }
+        }
+    }
+
+    /// Gets the missing blobs of an image or a tree from a peer.
+    func fetch(
+        _ root: BlobRoot, from peer: BlobPeer, progress: @escaping @Sendable (UInt64) -> Void
+    ) async -> FetchResult {
+        let source = PeerBlobs(root, at: peer, client: client, traffic: traffic, progress: progress)
+        do {
+            switch root {
+            case .tree(let tree): try await TreeDownload(tree, from: source, into: store).run()
+            case .image(let image):
+                try await ImageDownload(image: image, source: source, images: images).run()
+            }
+            return .complete
+        } catch {
+            let result = FetchResult(error)
+            logger.debug("fetch failed", metadata: ["peer": "\(peer.node)", "cause": "\(result)"])
+            return result
+        }
+    }
+
+    // MARK: For the API
+
+    /// Reads and verifies one blob of a tree from a member, without storing it.
+    ///
+    /// - Throws: `.notFound` when the member lacks it, `.unreachable`, `.corrupt`, `.busy`.
+    func read(
+        _ digest: BlobDigest, of tree: BlobDigest, from peer: BlobPeer
+    ) async throws(BlobError) -> [UInt8] {
+        let source = PeerBlobs(.tree(tree), at: peer, client: client, traffic: traffic) { _ in }
+        do {
+            return try await source.read(digest, verifyingOn: store)
+        } catch let error as BlobTransferError {
+            throw BlobError(
+                error.isBusy ? .busy : .unreachable,
+                "could not read blob \(digest) from the node at \(peer.address): \(error)")
+        } catch {
+            throw error as? BlobError
+                ?? BlobError(.notFound, "the node at \(peer.address) does not have blob \(digest)")
+        }
+    }
+
+    /// How many bytes of a tree peers have fetched from this node lately.
+    func sentBytes(of tree: BlobDigest) -> UInt64 { traffic.sentBytes(of: tree) }
+
+    /// How many bytes of blobs peers have sent since the daemon started.
+    var receivedBytes: UInt64 { traffic.receivedBytes }
+
+    // MARK: Helpers
+
+    private static let noRunner = "this node runs no tasks"
+
+    /// Passes the store's events on; returns `false` when the store cannot be listed.
+    private func observe(_ report: @escaping Reporter) async -> Bool {
+        let budgetBytes = store.budgetBytes
+        // Also when it fails: tasks must be able to end without the store.
+        defer { earlyAnswers.withLock { for event in $0.take() ?? [] { report(event) } } }
+        do {
+            try await store.observe { [logger] event in
+                if case .lost(let trees) = event {
+                    logger.warning(
+                        "removed \(trees.count) damaged file trees from this node; check its disk")
+                }
+                report(.blobs(BlobEvent(event, budgetBytes: budgetBytes)))
+            }
+            return true
+        } catch {
+            logger.error("could not open the blob store (\(error)); check the data directory")
+            return false
+        }
+    }
+}
+
+extension BlobEvent {
+    fileprivate init(_ event: BlobStoreEvent, budgetBytes: UInt64) {
+        switch event {
+        case .inventory(let records): self = .inventory(records.map(StoredTree.init))
+        case .stored(let record): self = .stored(StoredTree(record))
+        case .lost(let trees): self = .lost(trees)
+        case .usage(let usedBytes): self = .usage(usedBytes: usedBytes, budgetBytes: budgetBytes)
+        }
+    }
+}
+
+extension StoredTree {
+    fileprivate init(_ record: TreeRecord) {
+        self.init(digest: record.digest, diskBytes: record.diskBytes, serial: record.serial)
+    }
+}
+
+extension TreeRecord {
+    fileprivate init(_ tree: StoredTree) {
+        self.init(digest: tree.digest, diskBytes: tree.diskBytes, serial: tree.serial)
+    }
+}
+
+extension Refusal {
+    fileprivate init(_ failure: SnapshotFailure) {
+        switch failure.code {
+        case .invalid: self.init(.invalid, failure.message)
+        case .notFound: self.init(.notFound, failure.message)
+        case .overloaded: self.init(.overloaded, failure.message)
+        case .storage: self.init(.storage, failure.message)
+        }
+    }
+}
+
+extension FetchResult {
+    /// Tells failures that another peer may avoid from those that lie with this node.
+    fileprivate init(_ error: any Error) {
+        let curable: [BlobError.Code] = [.corrupt, .truncated, .incomplete, .notFound, .busy]
+        switch error {
+        case is PeerBlobs.Missing: self = .missing
+        case let error as BlobError where !curable.contains(error.code):
+            self = .storeFailed(error.description)
+        default: self = .peerFailed("\(error)")
+        }
+    }
+}

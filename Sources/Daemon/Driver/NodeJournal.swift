@@ -1,0 +1,68 @@
+import Cluster
+import Logging
+import Model
+
+/// Turns what the core observes into log lines and counters.
+struct NodeJournal {
+    private(set) var counters: [Counter: UInt64] = [:]
+
+    private let logger: Logger
+    /// Who led the lock when that was logged last.
+    private var lastLeader: NodeID?
+
+    init(logger: Logger) {
+        self.logger = logger
+    }
+
+    mutating func count(_ name: Counter, by number: UInt64 = 1) {
+        counters[name, default: 0] += number
+    }
+
+    /// Logs or counts an observation; `names` is called only for those that mention members.
+    mutating func record(_ observation: Observation, names: () -> MemberNames) {
+        switch observation {
+        case .taskChanged: break
+        case .memberChanged(let id, let state):
+            logger.info(
+                "member changed",
+                metadata: [
+                    "name": "\(names()[id])", "node": "\(id)", "state": "\(state.rawValue)",
+                ])
+        case .dropped(let reason): count(.packetsDropped(reason: reason))
+        case .claimsRequested(let number): count(.claimsRequested, by: UInt64(number))
+        case .claimGranted(let task, let token):
+            count(.claimsGranted)
+            logger.debug("claimed", metadata: ["task": "\(task)", "token": "\(token)"])
+        case .claimDenied: count(.claimsDenied)
+        case .leaseLapsed(let session):
+            count(.leasesLapsed)
+            logger.warning("lease lapsed", metadata: ["session": "\(session)"])
+        case .leaseExtended: count(.leasesExtended)
+        case .lockLeader(let leader):
+            logLeader(leader, names())
+        case .votersChanged(let voters):
+            let list = voters.map { names()[$0] }.joined(separator: ", ")
+            logger.info("voters changed", metadata: ["voters": "\(list)"])
+        case .notice(let severity, let text):
+            switch severity {
+            case .info: logger.info("\(text)")
+            case .warning: logger.warning("\(text)")
+            case .error: logger.error("\(text)")
+            }
+        }
+    }
+
+    private mutating func logLeader(_ leader: NodeID?, _ names: MemberNames) {
+        let name = (leader ?? lastLeader).map { names[$0] } ?? "unknown"
+        let news: Logger.Message =
+            if leader == nil {
+                "lock leader lost"
+            } else if leader == lastLeader {
+                "lock leader is back"
+            } else {
+                "lock leader changed"
+            }
+        logger.info(news, metadata: ["leader": "\(name)"])
+        lastLeader = leader ?? lastLeader
+    }
+}
