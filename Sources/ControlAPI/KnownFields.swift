@@ -66,6 +66,21 @@ extension SignalRequest: KnownFields {
     package static var fieldNames: Set<String> { ["signal"] }
 }
 
+extension BlobList: KnownFields {
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { ["digests"] }
+}
+
+extension TreeCopyRequest: KnownFields {
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { ["ack"] }
+}
+
+extension SnapshotRequest: KnownFields {
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { ["path"] }
+}
+
 extension PullRequest: KnownFields {
     /// The names of its fields.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }

@@ -73,8 +73,9 @@ struct APIMiddleware: RouterMiddleware {
         case .contentTooLarge:
             return try answer(
                 .contentTooLarge, "too_large",
-                "the request body is larger than \(APIPaths.bodySizeBytesMax >> 20) MiB; put "
-                    + "large inputs in a volume")
+                error.body
+                    ?? "the request body is larger than \(APIPaths.bodySizeBytesMax >> 20) MiB; "
+                    + "upload large inputs as files, or put them in a volume")
         case .forbidden:
             return try answer(
                 .forbidden, "forbidden",

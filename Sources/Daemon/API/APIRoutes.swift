@@ -36,7 +36,7 @@ struct APIRoute: Sendable {
 extension APIServer {
     /// All that the API offers; `openapi.json` describes the same.
     static let routes: [APIRoute] =
-        taskRoutes + clusterRoutes + imageRoutes + operatorRoutes + accessRoutes
+        taskRoutes + clusterRoutes + imageRoutes + fileRoutes + operatorRoutes + accessRoutes
 
     private static let taskRoutes = [
         APIRoute(.get, APIPaths.tasks, .read) { server, request, _ in

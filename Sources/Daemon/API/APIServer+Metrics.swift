@@ -43,7 +43,29 @@ extension APIServer {
         text.add(
             "magpie_event_streams", .gauge, help: "Open client event streams.",
             value: Double(try await driver.followerCount()))
+        try await addBlobMetrics(to: &text)
         return APIServer.plain(text.text, type: "text/plain; version=0.0.4; charset=utf-8")
+    }
+
+    private func addBlobMetrics(to text: inout PrometheusText) async throws {
+        let counts = try await driver.read { $0.blobCounts }
+        text.add(
+            "magpie_blob_trees", .gauge, help: "File trees (inputs, outputs, logs) on this node.",
+            value: Double(counts.storedTrees))
+        text.add(
+            "magpie_blob_store_bytes", .gauge, help: "Disk space that file trees take.",
+            value: Double(counts.usedBytes))
+        text.add(
+            "magpie_blob_store_budget_bytes", .gauge, help: "Disk space that file trees may take.",
+            value: Double(counts.budgetBytes))
+        for (source, bytes) in [
+            ("client", blobBodies.receivedBytes), ("peer", driver.blobs.receivedBytes),
+        ] {
+            text.add(
+                "magpie_blob_received_bytes_total", .counter,
+                help: "Bytes of blobs received, by source.", labels: [("source", source)],
+                value: Double(bytes))
+        }
     }
 }
 

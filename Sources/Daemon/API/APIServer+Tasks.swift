@@ -36,7 +36,7 @@ extension APIServer {
                     for task in part.found
                     where choice.contains(name: task.spec.name, labels: task.spec.labels) {
                         buffer.writeString(separator)
-                        buffer.writeBytes(try encoder.encode(TaskView(task)))
+                        buffer.writeBytes(try encoder.encode(TaskView(listed: task)))
                         separator = isFramed ? "\n" : ","
                         guard buffer.readableBytes >= APIServer.listPartSizeBytes else { continue }
                         try await writer.write(buffer)
@@ -111,7 +111,7 @@ extension APIServer {
         }
     }
 
-    private func ackLevel(_ text: String?) throws -> AckLevel {
+    func ackLevel(_ text: String?) throws -> AckLevel {
         guard let text else { return .copies(2) }
         return try Quantities.ack(text).map { AckLevel.copies($0) } ?? .majority
     }
@@ -128,7 +128,11 @@ extension APIServer {
         let task = try await driver.task(
             id, waitAtMost: min(wait, APIServer.waitMax), until: { $0.state.isTerminal })
         guard let task else { throw APIServer.noTask(fragment) }
-        return try json(TaskView(whole: task))
+        var view = TaskView(whole: task)
+        if task.state.isTerminal, let files = task.outputs.files {
+            view.outputs?.lost = await isLost(files.digest)
+        }
+        return try json(view)
     }
 
     func why(_ fragment: String) async throws -> Response {

@@ -18,7 +18,13 @@ struct APIServer: Sendable {
     /// The registry for short image names.
     let defaultRegistry: RegistryHost
     /// How requests to this server come in.
-    var listener = APIListener.socket
+    var listener: APIListener
+    /// Bounds the blobs in memory; the copies of a server, one for each socket, share it.
+    let blobBodies: BlobBodies
+    /// Reads blobs that other nodes store.
+    let relay: TreeRelay
+    /// The connection of the request that is being answered.
+    var connection: (any NIOCore.Channel)?
     /// What who asks may do; `nil` where anybody may ask.
     var caller: AccessView?
     /// Where the node's API speaks TLS, and with which certificate.
@@ -36,6 +42,18 @@ struct APIServer: Sendable {
     static let idleMax: TimeAmount = .seconds(90)
     /// How long requests in progress may continue at shutdown before they are canceled.
     private static let drainMax: Duration = .milliseconds(500)
+
+    init(
+        driver: NodeDriver, tokens: APITokenService, defaultRegistry: RegistryHost,
+        listener: APIListener = .socket, blobBodies: BlobBodies = BlobBodies()
+    ) {
+        self.driver = driver
+        self.tokens = tokens
+        self.defaultRegistry = defaultRegistry
+        self.listener = listener
+        self.blobBodies = blobBodies
+        relay = TreeRelay(driver: driver)
+    }
 
     /// Serves until the task is canceled, then shuts down gracefully.
     ///
@@ -72,6 +90,7 @@ struct APIServer: Sendable {
         for route in APIServer.routes {
             router.on(RouterPath(route.path), method: route.method) { request, context in
                 var server = self
+                server.connection = context.connection
                 server.caller = try listener.admit(
                     request, from: context.source, needs: route.least, tokens)
                 return try await route.answer(

@@ -4,8 +4,8 @@ import Gossip
 import Model
 
 extension TaskView {
-    /// What the API shows of a task.
-    init(_ task: TaskStatus) {
+    /// What a list shows of a task.
+    init(listed task: TaskStatus) {
         self.init(
             id: "\(task.id)", state: task.state.rawValue, command: task.spec.command,
             submitted: Quantities.text(task.submitted))
@@ -26,6 +26,15 @@ extension TaskView {
         restart = Quantities.text(task.spec.restart)
         maxAttempts = task.spec.attemptsMax
         retainSeconds = task.spec.retention?.seconds
+    }
+
+    /// The same, with the outputs of a task that has ended.
+    init(_ task: TaskStatus) {
+        self.init(listed: task)
+        guard task.state.isTerminal, !task.outputs.isEmpty else { return }
+        outputs = OutputsView(
+            files: task.outputs.files.map(TreeView.init), log: task.outputs.log.map(TreeView.init),
+            error: task.outputs.failure)
     }
 
     /// The same, with what was asked for.

@@ -35,9 +35,12 @@ struct APIContext: RequestContext {
     var coreContext: CoreRequestContextStorage
     /// Without its port; of IPv6 the network; `nil` on the local socket.
     let source: PeerAddress?
+    /// The connection on which it arrived.
+    let connection: any Channel
 
     init(source: Source) {
         coreContext = .init(source: source)
+        connection = source.channel
         self.source = source.channel.remoteAddress.flatMap { PeerAddress($0)?.source }
     }
 }

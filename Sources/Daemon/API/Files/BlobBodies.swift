@@ -1,0 +1,125 @@
+import FileTrees
+import HTTPTypes
+import Hummingbird
+import NIOCore
+import Synchronization
+
+/// Moves blobs between clients' connections and memory, within one bound for all requests.
+final class BlobBodies: Sendable {
+    // Each direction has its own slots, so that slow readers never hold up an upload.
+    private let uploads: TransferSlots
+    private let downloads: TransferSlots
+    private let stallMax: TimeAmount
+    private let received = Atomic<UInt64>(0)
+
+    /// How many blobs, of up to 4 MiB, are in memory for each direction.
+    static let slotCount = 8
+    /// How many uploads wait for a slot; the HTTP server buffers up to 1 MiB for each.
+    static let uploadsWaitingMax = 48
+    /// How many downloads wait for a slot.
+    static let downloadsWaitingMax = 1_024
+    /// How long a request waits for a slot.
+    static let waitMax: Duration = .seconds(30)
+    /// The size of one read from a socket, or one write: about what the kernel buffers for it.
+    private static let pieceSizeBytes = 256 << 10
+
+    /// A connection whose body does not advance for one or two times `stallMax` is closed.
+    init(stallMax: TimeAmount = .seconds(20)) {
+        self.stallMax = stallMax
+        uploads = TransferSlots(
+            count: Self.slotCount, waitersMax: Self.uploadsWaitingMax, waitMax: Self.waitMax)
+        downloads = TransferSlots(
+            count: Self.slotCount, waitersMax: Self.downloadsWaitingMax, waitMax: Self.waitMax)
+    }
+
+    /// How many bytes of blobs clients have uploaded.
+    var receivedBytes: UInt64 { received.load(ordering: .relaxed) }
+
+    /// Reads a request's body and passes it to `store`.
+    func receive(
+        _ request: Request, on connection: (any Channel)?,
+        store: ([UInt8]) async throws -> Void
+    ) async throws {
+        let sizeBytes = request.headers[.contentLength].flatMap { Int($0) } ?? 0
+        guard sizeBytes <= TreeLimits.blobSizeBytesMax else { throw Self.tooLarge }
+        let slot = try await uploads.take()
+        defer { withExtendedLifetime(slot) {} }
+        try await store(try await read(request.body, expecting: sizeBytes, on: connection))
+    }
+
+    /// A response whose body is the blob that `load` returns.
+    func response(
+        on connection: (any Channel)?, load: () async throws -> [UInt8]
+    ) async throws -> Response {
+        let slot = try await downloads.take()
+        defer { withExtendedLifetime(slot) {} }
+        let bytes = try await load()
+        let body = ResponseBody(contentLength: bytes.count) { [stallMax] writer in
+            defer { withExtendedLifetime(slot) {} }
+            let watchdog = StallWatchdog(closing: connection, after: stallMax)
+            defer { watchdog.stop() }
+            // In pieces, because a write returns once it is queued: the whole blob would outlive its slot.
+            for begin in stride(from: 0, to: bytes.count, by: Self.pieceSizeBytes) {
+                let end = min(begin + Self.pieceSizeBytes, bytes.count)
+                try await writer.write(ByteBuffer(bytes: bytes[begin..<end]))
+                watchdog.advance()
+            }
+            try await writer.finish(nil)
+        }
+        return Response(
+            status: .ok, headers: [.contentType: "application/octet-stream"], body: body)
+    }
+
+    private func read(
+        _ body: RequestBody, expecting sizeBytes: Int, on connection: (any Channel)?
+    ) async throws -> [UInt8] {
+        let watchdog = StallWatchdog(closing: connection, after: stallMax)
+        defer { watchdog.stop() }
+        // Large reads only with a slot: the server buffers a fixed number of reads for each connection.
+        _ = connection?.setOption(
+            .recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.pieceSizeBytes))
+        defer { _ = connection?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator()) }
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(sizeBytes)
+        for try await piece in body {
+            guard piece.readableBytes <= TreeLimits.blobSizeBytesMax - bytes.count else {
+                throw Self.tooLarge
+            }
+            piece.withUnsafeReadableBytes { bytes.append(contentsOf: $0) }
+            received.wrappingAdd(UInt64(piece.readableBytes), ordering: .relaxed)
+            watchdog.advance()
+        }
+        return bytes
+    }
+
+    private static var tooLarge: HTTPError {
+        HTTPError(
+            .contentTooLarge,
+            message:
+                "the blob is larger than \(TreeLimits.blobSizeBytesMax) bytes; split large files "
+                + "into several blobs")
+    }
+}
+
+/// Closes a connection that makes no progress, so that a suspended client gives up its slot.
+private struct StallWatchdog: Sendable {
+    private final class Flag: Sendable {
+        let isSet = Atomic(false)
+    }
+
+    private let advanced = Flag()
+    private let timer: RepeatedTask?
+
+    init(closing connection: (any Channel)?, after limit: TimeAmount) {
+        timer = connection?.eventLoop.scheduleRepeatedTask(initialDelay: limit, delay: limit) {
+            [advanced] timer in
+            guard !advanced.isSet.exchange(false, ordering: .relaxed) else { return }
+            timer.cancel()
+            connection?.close(promise: nil)
+        }
+    }
+
+    func advance() { advanced.isSet.store(true, ordering: .relaxed) }
+
+    func stop() { timer?.cancel() }
+}

@@ -1,0 +1,105 @@
+import Cluster
+import Model
+import Runner
+import Synchronization
+
+/// Reads blobs of trees that other nodes store, and remembers those nodes for a short time.
+final class TreeRelay: Sendable {
+    /// Asks the cluster which other nodes store a tree.
+    typealias Locate = @Sendable (_ tree: BlobDigest) async throws -> [BlobPeer]
+    /// Reads one blob from one node.
+    typealias Read =
+        @Sendable (_ blob: BlobDigest, _ tree: BlobDigest, BlobPeer) async throws(BlobError) ->
+        [UInt8]
+
+    private let locate: Locate
+    private let read: Read
+    /// The node that last served each tree, and when.
+    private let sources = Mutex<[BlobDigest: (peer: BlobPeer, used: Instant)]>([:])
+
+    /// How many trees' sources are remembered.
+    static let treesMax = 256
+    /// How long a source is remembered after it served a blob.
+    private static let lifetime: Duration = .seconds(30)
+    /// How often one read asks the cluster; an answer names only the holders that replied first.
+    private static let searchesMax = 3
+
+    init(locate: @escaping Locate, read: @escaping Read) {
+        self.locate = locate
+        self.read = read
+    }
+
+    /// Whether another reachable node stores the tree.
+    func hasHolder(of tree: BlobDigest) async throws -> Bool { try await !locate(tree).isEmpty }
+
+    /// Reads a blob from the first holder that can send it.
+    ///
+    /// - Throws: `Refusal`, with `notFound` unless another try may succeed.
+    func blob(_ digest: BlobDigest, of tree: BlobDigest) async throws -> [UInt8] {
+        var failures: [NodeID: BlobError] = [:]
+        var holders = source(of: tree).map { [$0] } ?? []
+        for search in 0...Self.searchesMax {
+            if search > 0 {
+                holders = try await locate(tree)
+                guard !holders.isEmpty else { throw Self.lost(tree) }
+            }
+            for peer in holders where failures[peer.node] == nil {
+                do {
+                    let bytes = try await read(digest, tree, peer)
+                    remember(peer, for: tree)
+                    return bytes
+                } catch {
+                    failures[peer.node] = error
+                    sources.withLock { $0[tree] = nil }
+                }
+            }
+        }
+        guard let failure = failures.values.first(where: { $0.code != .notFound }) else {
+            throw Refusal(.notFound, "tree \(tree.short) has no blob \(digest.short)")
+        }
+        throw Refusal(
+            .unavailable, "could not read the files from the node that has them: \(failure)")
+    }
+
+    private static func lost(_ tree: BlobDigest) -> Refusal {
+        Refusal(
+            .notFound,
+            "no reachable node has these files (tree \(tree.short)): they were lost with their "
+                + "nodes, or removed to free disk space; start the nodes that are down, or run "
+                + "the task again")
+    }
+
+    private func source(of tree: BlobDigest) -> BlobPeer? {
+        guard let known = sources.withLock({ $0[tree] }),
+            NodeDriver.now - known.used < Self.lifetime
+        else { return nil }
+        return known.peer
+    }
+
+    private func remember(_ peer: BlobPeer, for tree: BlobDigest) {
+        sources.withLock { sources in
+            sources[tree] = (peer, NodeDriver.now)
+            guard sources.count > Self.treesMax,
+                let oldest = sources.min(by: { $0.value.used < $1.value.used })
+            else { return }
+            sources[oldest.key] = nil
+        }
+    }
+}
+
+extension TreeRelay {
+    /// Finds holders through a node's core, and reads from them over its blob connections.
+    convenience init(driver: NodeDriver) {
+        self.init(
+            locate: { tree in
+                switch try await driver.request(.locateTree(tree)) {
+                case .treeHolders(let holders): return holders
+                case .refused(let refusal): throw refusal
+                default: throw Refusal(.unavailable, "the search for the files failed; try again")
+                }
+            },
+            read: { (blob, tree, peer) throws(BlobError) in
+                try await driver.blobs.read(blob, of: tree, from: peer)
+            })
+    }
+}

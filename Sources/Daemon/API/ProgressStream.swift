@@ -1,0 +1,62 @@
+import Cluster
+import ControlAPI
+import Foundation
+import HTTPTypes
+import Hummingbird
+import NIOCore
+
+/// Answers a long request with its progress, one JSON frame a line; a client that leaves cancels it.
+struct ProgressStream<Frame: Encodable & Sendable>: Sendable {
+    /// How often `poll` is called.
+    let interval: Duration
+    /// The progress so far; `nil` writes an empty line, since only a write shows that the client has left.
+    var poll: @Sendable () async -> Frame? = { nil }
+    /// Does the work, which may report frames of its own, and returns the last frame.
+    let work: @Sendable (_ report: @escaping @Sendable (Frame) -> Void) async -> Frame
+
+    /// How many frames wait for a slow reader; the oldest are dropped, so never the last one.
+    private static var framesMax: Int { 64 }
+
+    var response: Response {
+        Response(
+            status: .ok, headers: [.contentType: APIPaths.frames],
+            body: ResponseBody { writer in
+                try await write(to: &writer)
+                try await writer.finish(nil)
+            })
+    }
+
+    private func write(to writer: inout any ResponseBodyWriter) async throws {
+        let (frames, queue) = AsyncStream<(frame: Frame?, isLast: Bool)>.makeStream(
+            bufferingPolicy: .bufferingNewest(Self.framesMax))
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            defer { group.cancelAll() }
+            group.addTask {
+                queue.yield((await work { queue.yield(($0, false)) }, true))
+                queue.finish()
+            }
+            group.addTask {
+                repeat {
+                    queue.yield((await poll(), false))
+                } while (try? await Task.sleep(for: interval)) != nil
+            }
+            let encoder = JSONEncoder()
+            encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+            for await (frame, isLast) in frames {
+                var line = ByteBuffer(bytes: try frame.map { try encoder.encode($0) } ?? Data())
+                line.writeString("\n")
+                try await writer.write(line)
+                if isLast { break }
+            }
+        }
+    }
+}
+
+extension Refusal {
+    /// The refusal for an error that ends a request after its response has begun.
+    init(ending error: any Error) {
+        self =
+            error as? Refusal
+            ?? Refusal(.unavailable, "this node is shutting down; use another node")
+    }
+}
