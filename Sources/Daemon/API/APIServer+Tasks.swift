@@ -1,68 +1,11 @@
 import Cluster
 import ControlAPI
-import Foundation
 import HTTPTypes
 import Hummingbird
 import Model
-import NIOCore
 
-/// Tasks: submitting, listing, looking, asking why.
+/// Tasks: submitting, looking, asking why.
 extension APIServer {
-    /// How much of a list is written at once, or little more than a task over it, in bytes.
-    private static let listPartSizeBytes = 64 << 10
-
-    /// Lists tasks part by part, as fast as the client reads: a list may be larger than the memory.
-    ///
-    /// A task that changes meanwhile is shown once, as it was when its part was made.
-    func list(_ request: Request) async throws -> Response {
-        let parameters = request.uri.queryParameters
-        let states = try APIServer.states(in: parameters)
-        let choice = TaskFilter(
-            names: parameters.getAll("name").map { String($0) },
-            labels: parameters.getAll("label").map { String($0) })
-        let isFramed = request.headers[.accept]?.contains(APIPaths.frames) == true
-        let driver = driver
-        // The first part comes before the headers, so that its failure can be an error.
-        let first = try await driver.read { $0.tasks(from: nil, in: states) }
-        return Response(
-            status: .ok, headers: [.contentType: isFramed ? APIPaths.frames : "application/json"],
-            body: ResponseBody { writer in
-                let encoder = JSONEncoder()
-                encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-                var buffer = ByteBuffer(string: isFramed ? "" : "[")
-                var separator = ""
-                var part = first
-                while true {
-                    for task in part.found
-                    where choice.contains(name: task.spec.name, labels: task.spec.labels) {
-                        buffer.writeString(separator)
-                        buffer.writeBytes(try encoder.encode(TaskView(listed: task)))
-                        separator = isFramed ? "\n" : ","
-                        guard buffer.readableBytes >= APIServer.listPartSizeBytes else { continue }
-                        try await writer.write(buffer)
-                        buffer = ByteBuffer()
-                    }
-                    guard let next = part.next else { break }
-                    part = try await driver.read { $0.tasks(from: next, in: states) }
-                }
-                buffer.writeString(isFramed ? "\n" : "]\n")
-                try await writer.write(buffer)
-                try await writer.finish(nil)
-            })
-    }
-
-    /// The states of the tasks that are wanted: all, unless some are named.
-    private static func states(in parameters: Parameters) throws -> Set<TaskState> {
-        let wanted = try parameters.getAll("state").map { text in
-            guard let state = TaskState(rawValue: text) else {
-                let all = TaskState.allCases.map(\.rawValue).joined(separator: ", ")
-                throw InvalidInput("state: expected one of \(all), got \(text)")
-            }
-            return state
-        }
-        return Set(wanted.isEmpty ? TaskState.allCases : wanted)
-    }
-
     func submit(_ request: Request) async throws -> Response {
         let body: SubmitRequest = try await decode(request)
         let spec = try body.spec.spec()

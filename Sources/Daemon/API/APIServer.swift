@@ -145,8 +145,8 @@ struct APIServer: Sendable {
     static func noTask(_ fragment: String) -> Refusal {
         Refusal(
             .notFound,
-            "there is no task \(fragment) on this node; finished tasks are kept for 1 h, or as "
-                + "set by --retain")
+            "there is no task \(fragment) on this node; finished tasks are kept for up to 7 "
+                + "days, or as set by --retain")
     }
 
     /// Reads a request's body; a field that it can't have is refused.

@@ -78,7 +78,9 @@ final class BlobBodies: Sendable {
         // Large reads only with a slot: the server buffers a fixed number of reads for each connection.
         _ = connection?.setOption(
             .recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.pieceSizeBytes))
-        defer { _ = connection?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator()) }
+        defer {
+            _ = connection?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator())
+        }
         var bytes: [UInt8] = []
         bytes.reserveCapacity(sizeBytes)
         for try await piece in body {
