@@ -6,6 +6,9 @@ import Model
 
 /// Tasks: submitting, looking, asking why.
 extension APIServer {
+    /// How long the end of a task without files is held back while its log is copied.
+    private static let logCopyWaitMax: Duration = .seconds(2)
+
     func submit(_ request: Request) async throws -> Response {
         let body: SubmitRequest = try await decode(request)
         let spec = try body.spec.spec()
@@ -68,14 +71,26 @@ extension APIServer {
             wait = .seconds(min(seconds, 3_600))
         }
         let id = try await resolve(fragment)
-        let task = try await driver.task(
-            id, waitAtMost: min(wait, APIServer.waitMax), until: { $0.state.isTerminal })
-        guard let task else { throw APIServer.noTask(fragment) }
+        guard let task = try await end(of: id, waitAtMost: min(wait, APIServer.waitMax)) else {
+            throw APIServer.noTask(fragment)
+        }
         var view = TaskView(whole: task)
         if task.state.isTerminal, let files = task.outputs.files {
             view.outputs?.lost = await isLost(files.digest)
         }
         return try json(view)
+    }
+
+    /// Waits for a task's end, and then for its confirmation if it has outputs.
+    ///
+    /// The confirmation follows the copy of the outputs, after which the task's node may be switched off.
+    private func end(of id: TaskID, waitAtMost wait: Duration) async throws -> TaskStatus? {
+        let due = NodeDriver.now + wait
+        let task = try await driver.task(id, waitAtMost: wait) { $0.state.isTerminal }
+        guard let task, task.isUnconfirmed, !task.outputs.trees.isEmpty else { return task }
+        let left = due - NodeDriver.now
+        let limit = task.outputs.files == nil ? min(left, APIServer.logCopyWaitMax) : left
+        return try await driver.task(id, waitAtMost: limit) { !$0.isUnconfirmed } ?? task
     }
 
     func why(_ fragment: String) async throws -> Response {
