@@ -36,7 +36,7 @@ struct APIContext: RequestContext {
     /// Without its port; of IPv6 the network; `nil` on the local socket.
     let source: PeerAddress?
     /// The connection on which it arrived.
-    let connection: any Channel
+    let connection: any NIOCore.Channel
 
     init(source: Source) {
         coreContext = .init(source: source)

@@ -37,7 +37,7 @@ final class BlobBodies: Sendable {
 
     /// Reads a request's body and passes it to `store`.
     func receive(
-        _ request: Request, on connection: (any Channel)?,
+        _ request: Request, on connection: (any NIOCore.Channel)?,
         store: ([UInt8]) async throws -> Void
     ) async throws {
         let sizeBytes = request.headers[.contentLength].flatMap { Int($0) } ?? 0
@@ -49,7 +49,7 @@ final class BlobBodies: Sendable {
 
     /// A response whose body is the blob that `load` returns.
     func response(
-        on connection: (any Channel)?, load: () async throws -> [UInt8]
+        on connection: (any NIOCore.Channel)?, load: () async throws -> [UInt8]
     ) async throws -> Response {
         let slot = try await downloads.take()
         defer { withExtendedLifetime(slot) {} }
@@ -71,7 +71,7 @@ final class BlobBodies: Sendable {
     }
 
     private func read(
-        _ body: RequestBody, expecting sizeBytes: Int, on connection: (any Channel)?
+        _ body: RequestBody, expecting sizeBytes: Int, on connection: (any NIOCore.Channel)?
     ) async throws -> [UInt8] {
         let watchdog = StallWatchdog(closing: connection, after: stallMax)
         defer { watchdog.stop() }
@@ -112,7 +112,7 @@ private struct StallWatchdog: Sendable {
     private let advanced = Flag()
     private let timer: RepeatedTask?
 
-    init(closing connection: (any Channel)?, after limit: TimeAmount) {
+    init(closing connection: (any NIOCore.Channel)?, after limit: TimeAmount) {
         timer = connection?.eventLoop.scheduleRepeatedTask(initialDelay: limit, delay: limit) {
             [advanced] timer in
             guard !advanced.isSet.exchange(false, ordering: .relaxed) else { return }
