@@ -12,7 +12,10 @@ enum Summary {
         return "seed \(report.seed): \(states.joined(separator: ", ")); "
             + "\(report.counts.events) events in \(tenths(report.seconds)) s, "
             + "\(incidents) incidents, \(report.counts.lapses) lapsed leases, "
-            + "\(report.counts.starts) starts, trace \(String(report.traceHash, radix: 16))"
+            + "\(report.counts.starts) starts, "
+            + "\(report.counts.files[.treeFetched] ?? 0) fetched trees, "
+            + "\(report.counts.files[.outputsConfirmed] ?? 0) checked outputs, "
+            + "trace \(String(report.traceHash, radix: 16))"
     }
 
     /// What broke in a run, and the command that plays it again.

@@ -25,6 +25,8 @@ struct Tally: Encodable {
     /// How many runs had each kind of fault, and how often it happened; kinds that hold all the time
     /// happen once in a run.
     var faults: [String: Count] = [:]
+    /// How often each thing happened with files.
+    var files: [String: Int] = [:]
     var virtualSeconds = 0.0
     var wallSeconds = 0.0
     /// Time on processors, of all cores together.
@@ -58,6 +60,9 @@ struct Tally: Encodable {
             faults[kind.rawValue, default: Count()].incidents +=
                 report.counts.incidents[kind] ?? (kind.isSteady ? 1 : 0)
         }
+        for (activity, count) in report.counts.files {
+            files[activity.rawValue, default: 0] += count
+        }
         if let violation = report.violation {
             failures.append(
                 Failure(seed: report.seed, message: violation.description, replay: replay))
@@ -69,7 +74,9 @@ struct Tally: Encodable {
         "\(seeds) seeds, \(events) events, \(failures.count) violations; "
             + "\(Summary.tenths(virtualSeconds)) virtual seconds in "
             + "\(Summary.tenths(wallSeconds)) s, \(Int(speed)) times real time, "
-            + "\(Int(speedPerCore)) per core"
+            + "\(Int(speedPerCore)) per core\nfiles: "
+            + FileActivity.allCases.map { "\(files[$0.rawValue] ?? 0) \($0.rawValue)" }
+            .joined(separator: ", ")
     }
 
     var json: String {

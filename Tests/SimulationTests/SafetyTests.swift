@@ -65,7 +65,9 @@ import Testing
     ) -> Scenario {
         var scenario = Scenario(seed: seed, nodeCount: 5, taskCount: 200)
         scenario.faultKinds.removeAll(where: later.contains)
+        scenario.faultKinds.removeAll { $0 == .damage }
         scenario.hasBusyTasks = false
+        scenario.features = .initial
         return scenario
     }
 

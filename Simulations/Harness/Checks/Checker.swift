@@ -174,8 +174,11 @@ package struct Checker: Sendable {
     // MARK: Ends
 
     /// A confirmed end is true, and never changes, whoever shows it.
+    ///
+    /// With `lackedInputs` an attempt has waited in vain for the task's inputs, which is a failure.
     package mutating func saw(
-        _ status: TaskStatus, wasCancelWished: Bool, by node: String, at time: Int64
+        _ status: TaskStatus, wasCancelWished: Bool, lackedInputs: Bool = false, by node: String,
+        at time: Int64
     ) {
         guard status.state.isTerminal, !status.isUnconfirmed else { return }
         if let known = outcomes[status.id] {
@@ -185,6 +188,7 @@ package struct Checker: Sendable {
                     + "\(known.rawValue) elsewhere", at: time)
         }
         outcomes[status.id] = status.state
+        if lackedInputs, status.state == .failed, status.exit?.code == 125 { return }
         if let lie = lie(in: status, wasCancelWished: wasCancelWished) {
             fail("task \(status.id) is \(status.state.rawValue) on \(node), but \(lie)", at: time)
         }

@@ -15,6 +15,7 @@ enum Description {
         case .request(let id, let request): "request \(id.value) \(of(request))"
         case .logRead(let id, let chunk): "log read \(id.value) \(chunk == nil ? "nothing" : "")"
         case .image(let event): "image store \(of(event))"
+        case .blobs(let event): "blob store \(of(event))"
         case .measured(let id, _): "measured \(id.value)"
         case .called(let id, _): "called \(id.value)"
         case .wallClock(let time): "wall clock \(time.milliseconds)"
@@ -34,6 +35,7 @@ enum Description {
         case .armGuard(let deadline): "guard until \(deadline.nanoseconds)"
         case .readLog(let id, let container, _, _): "read log \(id.value) of \(container)"
         case .image(let command): "image store \(of(command))"
+        case .blobs(let command): "blob store \(of(command))"
         case .logCopy(let id, let command): "copy of the log of \(id): \(of(command))"
         case .measure(let id, let container): "measure \(id.value) of \(container)"
         case .call(let id, let container, _, _): "call \(id.value) to \(container)"
@@ -82,6 +84,42 @@ enum Description {
         }
     }
 
+    private static func of(_ event: BlobEvent) -> String {
+        switch event {
+        case .inventory(let trees): "holds \(names(trees.map(\.digest)))"
+        case .stored(let tree): "stored \(tree.digest.short), serial \(tree.serial)"
+        case .lost(let trees): "lost \(names(trees))"
+        case .progress(let root, let bytes): "received \(bytes) B of \(name(root))"
+        case .fetched(let root, let result): "fetched \(name(root)): \(result)"
+        case .usage(let used, let budget): "uses \(used) of \(budget) B"
+        case .outputsStored(let id, let outputs):
+            "stored outputs of \(id): \(names(outputs.trees.map(\.digest))) \(outputs.failure ?? "")"
+        case .snapshotTaken(let id, let result):
+            "took snapshot \(id.value): \(result.map(\.digest.short))"
+        }
+    }
+
+    private static func of(_ command: BlobCommand) -> String {
+        switch command {
+        case .fetch(let root, let peer): "fetch \(name(root)) from \(name(peer.address))"
+        case .drop(let trees): "drop \(names(trees.map(\.digest)))"
+        case .storeOutputs(let id, _): "store outputs of \(id)"
+        case .snapshot(let id, let container, _, _): "snapshot \(id.value) of \(container)"
+        case .readLog(let id, _, let tree, _): "read log \(id.value) from \(tree.short)"
+        }
+    }
+
+    private static func name(_ root: BlobRoot) -> String {
+        switch root {
+        case .image(let digest): "image \(digest.short)"
+        case .tree(let digest): "tree \(digest.short)"
+        }
+    }
+
+    private static func names(_ trees: [BlobDigest]) -> String {
+        "[\(trees.map(\.short).joined(separator: " "))]"
+    }
+
     private static func of(_ event: ContainerEvent) -> String {
         switch event {
         case .created: "created"
@@ -108,6 +146,7 @@ enum Description {
         case .submit(let spec, let id, let ack):
             "submit \(id.map(\.description) ?? "") \(spec.command.joined(separator: " ")), "
                 + "\(spec.restart), \(spec.onPartition), ack \(ack)"
+                + (spec.files.map { ", inputs \($0.inputs?.digest.short ?? "none")" } ?? "")
         case .join: "join"
         case .rotateKey: "rotate key"
         default: "\(request)"
@@ -119,7 +158,9 @@ enum Description {
         case .submitted(let id, let copies): "submitted \(id), \(copies) copies"
         case .token: "token"
         case .refused(let refusal): "refused (\(refusal.code)): \(refusal.message)"
-        case .accepted, .log, .usage, .call, .joined, .evicted, .imageCopies: "\(reply)"
+        case .accepted, .log, .usage, .call, .joined, .evicted, .imageCopies, .treeCopies,
+            .treeHolders, .snapshot:
+            "\(reply)"
         }
     }
 

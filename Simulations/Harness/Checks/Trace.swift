@@ -58,6 +58,7 @@ package struct Trace {
         case .request(let id, _): mix(id.value << 8 | 5)
         case .logRead(let id, _): mix(id.value << 8 | 6)
         case .image: mix(19)
+        case .blobs(let event): mix(code(of: event))
         case .measured(let id, _): mix(id.value << 8 | 9)
         case .called(let id, _): mix(id.value << 8 | 10)
         case .wallClock(let time): mix(UInt64(bitPattern: time.milliseconds))
@@ -81,6 +82,7 @@ package struct Trace {
         case .armGuard(let deadline): mix(UInt64(bitPattern: deadline.nanoseconds) << 8 | 16)
         case .readLog(let id, _, _, _): mix(id.value << 8 | 13)
         case .image(let command): mix(code(of: command))
+        case .blobs(let command): mix(code(of: command))
         case .logCopy(let id, _):
             mix(id)
             mix(17)
@@ -154,6 +156,30 @@ package struct Trace {
         }
     }
 
+    private func code(of event: BlobEvent) -> UInt64 {
+        switch event {
+        case .inventory(let trees): UInt64(trees.count) << 8 | 81
+        case .stored(let tree): Digest.of(tree.digest.bytes, basis: 82)
+        case .lost(let trees): UInt64(trees.count) << 8 | 83
+        case .progress(_, let receivedBytes): receivedBytes << 8 | 84
+        case .fetched(_, let result): result == .complete ? 85 : 86
+        case .usage(let usedBytes, _): usedBytes << 8 | 87
+        case .outputsStored(let id, _): id.token.index << 8 | 88
+        case .snapshotTaken(let id, _): id.value << 8 | 89
+        }
+    }
+
+    private func code(of command: BlobCommand) -> UInt64 {
+        switch command {
+        case .fetch(.tree(let digest), let peer), .fetch(.image(let digest), let peer):
+            Digest.of(digest.bytes, basis: peer.node.value.low)
+        case .drop(let trees): trees.reduce(91) { Digest.mix($0, $1.serial) }
+        case .storeOutputs(let id, _): id.token.index << 8 | 92
+        case .snapshot(let id, _, _, _): id.value << 8 | 93
+        case .readLog(let id, _, _, _): id.value << 8 | 94
+        }
+    }
+
     private func code(of reply: NodeReply) -> UInt64 {
         switch reply {
         case .submitted(let id, let copies): id.value.low ^ UInt64(copies)
@@ -165,6 +191,9 @@ package struct Trace {
         case .token: 44
         case .evicted(let nodes): UInt64(nodes.count) << 8 | 48
         case .imageCopies(let copies): UInt64(copies) << 8 | 49
+        case .treeCopies(let copies): UInt64(copies) << 8 | 95
+        case .treeHolders(let holders): UInt64(holders.count) << 8 | 96
+        case .snapshot: 97
         case .refused: 45
         }
     }

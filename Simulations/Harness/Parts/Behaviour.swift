@@ -4,7 +4,8 @@ package import Model
 ///
 /// `sleep SECONDS [CODE]` runs that long and ends with the code (0), or at once when asked to;
 /// `stubborn SECONDS` ignores SIGTERM; `exit CODE` ends at once; `hog` runs out of memory;
-/// `busy SECONDS` uses more than it reserves; any other command does not exist.
+/// `busy SECONDS` uses more than it reserves; any other command does not exist. With `-v` as
+/// its last word a program writes a log.
 package struct Behaviour: Hashable, Sendable {
     /// How long it runs when nobody ends it.
     package var runTime: Duration = .milliseconds(1)
@@ -14,12 +15,18 @@ package struct Behaviour: Hashable, Sendable {
     package var ignoresSignals = false
     /// Whether it uses all the CPU that it can get.
     package var isBusy = false
+    /// Whether it writes anything to its log.
+    package var writesLog: Bool
     /// Why it can't be started at all.
     package var startFailure: ContainerFailure?
+
+    /// The last word of a command whose program writes a log.
+    static let verboseFlag = "-v"
 
     /// The behaviour of a task's program.
     package init(of spec: TaskSpec) {
         let words = spec.command
+        writesLog = words.last == Behaviour.verboseFlag
         let first = words.count > 1 ? words[1] : nil
         switch (words.first, first) {
         case ("sleep", let seconds?):

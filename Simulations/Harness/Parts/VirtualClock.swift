@@ -9,6 +9,8 @@ package struct VirtualClock: Sendable {
     /// By how much the wall clock is ahead of the others.
     package var wallSkew: Duration
 
+    /// How much faster than virtual time any monotonic clock runs at most.
+    static let rateMax = 1.01
     /// The wall clock of a machine without skew at virtual time zero.
     private static let epochMilliseconds: Int64 = 1_800_000_000_000
 

@@ -49,6 +49,8 @@ package struct VirtualRuntime: Sendable {
         package let isLeaseBound: Bool
         /// Why its node was about to end it, if it was; a crash of the daemon does not change that.
         package fileprivate(set) var endCause: EndCause?
+        /// Whether what its program wrote is still there.
+        package fileprivate(set) var hasLayer = true
         fileprivate var commands: [ContainerCommand] = []
         fileprivate var isBusy = true
         fileprivate var generation: UInt64
@@ -154,6 +156,8 @@ package struct VirtualRuntime: Sendable {
             return [step(id, .failed(killed), draw(latency.kill))]
         case (.noteEnd(let cause), _):
             containers[id]?.endCause = cause
+        case (.removeLayer, .ended):
+            containers[id]?.hasLayer = false
         case (.remove, .ended):
             containers[id] = nil
         case (.remove, _):

@@ -56,6 +56,8 @@ package enum FaultKind: String, Sendable, CaseIterable {
     case leave
     /// The power fails: all machines stop at once, and start one after the other.
     case blackout
+    /// Stored trees turn out to be damaged, and are removed.
+    case damage
 }
 
 extension FaultKind {

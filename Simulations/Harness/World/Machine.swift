@@ -17,13 +17,20 @@ final class Machine {
     var disk: VirtualDisk
     var runtime: VirtualRuntime
     var images = VirtualImages()
+    var blobs = VirtualBlobs()
+    /// The life of the daemon that was last told what the blob store holds.
+    var inventoryLife: UInt64?
+    /// The attempts whose programs have written a log that is still here.
+    var logs: Set<ContainerID> = []
     var use = UseRecord()
-    /// The copies that it keeps of others' logs; simulated programs write nothing.
+    /// The copies that it keeps of others' logs.
     var logCopies: [ContainerID: LogChunk] = [:]
     /// The running daemon's core; `nil` while the daemon is down.
     var node: RunningNode?
     /// Rises whenever the daemon starts or stops; what belongs to another life is void.
     var life: UInt64 = 0
+    /// When its daemon last started.
+    var startedAt: Int64 = 0
     /// How often the machine itself was started.
     var boots: UInt64 = 1
     /// Until when the daemon stands still.
@@ -52,9 +59,11 @@ final class Machine {
     /// Counts the disks that this machine has had; an old copy that comes back is another one.
     var incarnation = 0
     /// A copy of the disk that may come back.
-    var backup: VirtualDisk?
+    var backup: (disk: VirtualDisk, blobs: VirtualBlobs)?
     /// Whether its daemon is of the next version, which writes what this one does not know.
     var isNewer = false
+    /// Whether its daemon is of the version before files, and waits for its upgrade.
+    var isOlder = false
     /// Whether it was a copy, and its daemon has ended for good.
     var isEnded = false
     /// Whether a person has shut its node out, and the lock has agreed.

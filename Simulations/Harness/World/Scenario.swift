@@ -43,6 +43,16 @@ package struct Scenario: Sendable {
     package var retention: Duration?
     /// The share of tasks that may outlive a lease, 0…1; `nil` draws it from the seed.
     package var longTaskShare: Double?
+    /// The newest level that nodes have; at `initial` there are no files, stored logs or history cap.
+    package var features = FeatureLevel.current
+    /// How many times the usual share of tasks has files or writes a log.
+    package var fileScale = 1.0
+    /// Whether nodes have so little room for trees that they evict some; `nil` draws it.
+    package var isBudgetTight: Bool?
+    /// Whether some nodes start at the initial level and are upgraded later; `nil` draws it.
+    package var isRollingUpgrade: Bool?
+    /// Whether the run goes on until unneeded trees are gone; `nil` draws it.
+    package var awaitsCleanup: Bool?
     /// A rule that is broken on purpose.
     package var mutation: Mutation?
     /// Which signatures packets carry.

@@ -35,7 +35,9 @@ extension World {
         copy.key = original.key
         copy.isKeyNew = false
         copy.disk = original.disk.copy
+        copy.blobs = original.blobs
         copy.isNewer = original.isNewer
+        copy.isOlder = original.isOlder
         copy.life = (impostor?.life ?? 0) + 1
         copy.incarnation = (impostor?.incarnation ?? 0) + 1
         // The disk of the copy before is gone, with what it held.

@@ -25,6 +25,47 @@ extension World {
         if let event = outcome.event { tell(machine, .container(step.id, event)) }
     }
 
+    /// Passes a command of the core to the runtime.
+    func perform(_ command: ContainerCommand, on id: ContainerID, of machine: Machine) {
+        var refusal: ContainerEvent?
+        if case .start = command { checkStart(of: id, on: machine) }
+        if case .removeLog = command {
+            machine.logs = machine.logs.filter { $0.task != id.task || $0.token > id.token }
+        }
+        if case .create(let spec) = command {
+            if lacksMemory(for: spec, on: machine) { refusal = .declined("memory is in use") }
+            if spec.onPartition == .rerun, !isGuarded(machine) { refusal = .vanished("no guard") }
+        }
+        let steps = machine.runtime.perform(command, on: id, refusal: refusal)
+        if case .create(let spec) = command {
+            checkImage(of: spec, id, on: machine)
+            checkInputs(of: spec, id, on: machine)
+            checkRoom(for: id, on: machine)
+            counts.creates += 1
+            checker.created(id, on: machine.name, at: now)
+        }
+        schedule(steps, on: machine)
+    }
+
+    /// Reads the log that the runner keeps; its lines appear when the program has ended.
+    func readLog(
+        _ read: LogReadID, _ container: ContainerID, _ start: LogStart, _ wait: Duration,
+        on machine: Machine
+    ) {
+        var chunk: LogChunk?
+        if let found = machine.runtime[container] {
+            var isEnd = false
+            if case .ended = found.phase { isEnd = true }
+            chunk = LogChunk(entries: [], next: start.fallback, isEnd: isEnd)
+        }
+        if chunk?.isEnd != false, machine.logs.contains(container) {
+            chunk = VirtualLog.read(container, from: start)
+        }
+        let delay = chunk?.isEnd == false ? wait.nanoseconds : 1_000_000
+        queue.insert(
+            .tell(machine.index, life: machine.life, .logRead(read, chunk)), at: now + delay)
+    }
+
     func copyLog(_ id: ContainerID, _ command: LogCopyCommand, on machine: Machine) {
         switch command {
         case .keep(let chunk): machine.logCopies[id] = chunk
@@ -41,6 +82,8 @@ extension World {
         if isStudy, let work = machine.runtime[id]?.behaviour.runTime {
             log.began(id, on: machine.index, work: work, at: now)
         }
+        if machine.runtime[id]?.behaviour.writesLog == true { machine.logs.insert(id) }
+        if !isStudy { outputChecker.ran(id) }
         clients.started(id.task, at: now)
         guard !isGivenUp(id, on: machine) else { return }
         checker.started(

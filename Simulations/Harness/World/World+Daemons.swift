@@ -20,6 +20,7 @@ extension World {
         boot.isKeyNew = machine.isKeyNew
         machine.isKeyNew = false
         machine.life += 1
+        machine.startedAt = now
         machine.spinCount = 0
         machine.committedSeen = FencingToken(generation: 0, index: 0)
         trace.note(
@@ -39,6 +40,7 @@ extension World {
             return checker.fail("\(machine.name) failed to start: \(error.message)", at: now)
         }
         queue.insert(.report(machine.index, life: machine.life), at: now)
+        openBlobs(of: machine)
         if isNew, !founding { queue.insert(.join(machine.index, life: machine.life), at: now) }
     }
 
@@ -49,6 +51,11 @@ extension World {
         configuration.profile = scenario.profile
         configuration.policy = scenario.policy
         configuration.retention = clients.retention
+        if let cap = clients.historyCap {
+            configuration.history.countMax = cap.countMax
+            configuration.history.keptAtLeast = cap.keptAtLeast
+        }
+        configuration.features = features(of: machine)
         configuration.version = version(of: machine)
         if machine.isNewer { configuration.newerFields = World.newerFields }
         scenario.mutation?.apply(to: &configuration)
@@ -69,7 +76,15 @@ extension World {
 
     /// What the daemons of a machine call their version.
     func version(of machine: Machine) -> String {
-        machine.isNewer ? "next" : SoftwareVersion.text
+        machine.isOlder ? World.olderVersion : machine.isNewer ? "next" : SoftwareVersion.text
+    }
+
+    /// What a daemon from before files calls its version.
+    static let olderVersion = "previous"
+
+    /// What the daemons of a machine can do.
+    func features(of machine: Machine) -> FeatureLevel {
+        machine.isOlder ? .initial : scenario.features
     }
 
     /// What the next version writes into records, and this one does not know.

@@ -49,7 +49,7 @@ extension World {
         // A disk that was lost meanwhile may have been among them.
         guard asked > lastLoss, copies > 1 else { return }
         let image = library.images[number]
-        let others = (machines + [impostor].compactMap { $0 }).count {
+        let others = disks.count {
             $0 !== machine && $0.images.isComplete(image)
                 && $0.disk[.images, Array(image.name.storedText.utf8)] != nil
         }

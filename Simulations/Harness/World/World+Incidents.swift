@@ -17,6 +17,8 @@ enum Relief {
     case purge(Int, life: UInt64)
     /// A person makes another node of a machine whose node was shut out, or has left.
     case replace(Int)
+    /// A person upgrades a daemon that is still older.
+    case upgrade(Int)
 }
 
 /// What goes wrong in the safety phase, and when it is over.
@@ -44,7 +46,7 @@ extension World {
         .clog: 3, .partition: 4, .oneway: 3, .reset: 3, .crash: 6, .reboot: 3, .freeze: 4,
         .pause: 2, .slowdisk: 2, .fulldisk: 1, .vanish: 1, .wipe: 1,
         .guardkill: 1, .guardfreeze: 2, .rollback: 3, .upgrade: 3, .clone: 3, .evict: 1,
-        .leave: 2, .blackout: 1,
+        .leave: 2, .blackout: 1, .damage: 2,
     ]
 
     private func happen(_ kind: FaultKind) {
@@ -72,6 +74,7 @@ extension World {
         case .evict: happens = evict(machine)
         case .leave: happens = leave(machine)
         case .blackout: happens = rebootAll()
+        case .damage: happens = damageTrees(on: machine)
         case .loss, .duplication, .delay, .reordering, .drift, .skew, .slowruntime: break
         }
         if happens { counts.incidents[kind, default: 0] += 1 }
@@ -269,6 +272,8 @@ extension World {
             purge(place(index), life)
         case .replace(let index):
             replace(place(index))
+        case .upgrade(let index):
+            finishUpgrade(of: place(index))
         case .calm:
             if isSafetyPhase, calmUntil <= now { network.conditions = faults.conditions }
         }

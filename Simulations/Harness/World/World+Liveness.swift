@@ -19,6 +19,7 @@ extension World {
             bringBack()
         }
         settle()
+        auditFiles()
         checkAnswers()
     }
 
@@ -33,6 +34,8 @@ extension World {
     /// Links open, disks have room, daemons run; a minority stays cut off or dead.
     private func endFaults() {
         isSafetyPhase = false
+        lastRepair = now
+        treeChecker.stayAway(absentees)
         trace.note("the faults are over", at: now)
         network.mendAll()
         network.conditions = NetworkConditions()
@@ -59,6 +62,7 @@ extension World {
             restart(machine, after: 0)
         }
         for machine in machines { replace(machine) }
+        for index in present { finishUpgrade(of: machines[index]) }
         for node in lostNodes { queue.insert(.client(.forget(node)), at: now) }
         // All disks that had an image may have been lost.
         importImages()
@@ -67,9 +71,11 @@ extension World {
     private func bringBack() {
         trace.note("all come back", at: now)
         absentees = []
+        lastRepair = now
         network.mendAll()
         for machine in machines where machine.node == nil { restart(machine, after: 0) }
         for machine in machines { replace(machine) }
+        for machine in machines { finishUpgrade(of: machine) }
     }
 
     private var present: [Int] { machines.indices.filter { !absentees.contains($0) } }

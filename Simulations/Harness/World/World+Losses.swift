@@ -42,6 +42,9 @@ extension World {
         machine.disk.wipe()
         machine.backup = nil
         machine.images = VirtualImages()
+        machine.blobs = VirtualBlobs()
+        machine.logs = []
+        machine.isOlder = false
         machine.runtime = VirtualRuntime(seed: random.boots.next())
         machine.incarnation += 1
         checker.forgets(machine.name)
@@ -59,7 +62,9 @@ extension World {
     /// that a voter hears from others what it has forgotten.
     func rollBack(_ machine: Machine) -> Bool {
         guard let copy = machine.backup else {
-            if machine.node?.isMember == true { machine.backup = machine.disk.copy }
+            if machine.node?.isMember == true {
+                machine.backup = (machine.disk.copy, machine.blobs)
+            }
             return false
         }
         guard mayLoseDisk else { return false }
@@ -67,7 +72,7 @@ extension World {
         lastLoss = now
         let absence = span(.milliseconds(20), .seconds(10))
         if random.incidents.happens(0.5) { reboot(machine) } else { crash(machine) }
-        machine.disk = copy
+        (machine.disk, machine.blobs) = copy
         machine.backup = nil
         machine.incarnation += 1
         checker.forgets(machine.name)
@@ -87,9 +92,21 @@ extension World {
     func upgrade(_ machine: Machine) -> Bool {
         guard machine.pausedUntil <= now, mayBeAbsent(machine) else { return false }
         crash(machine)
-        machine.isNewer.toggle()
-        trace.note("\(machine.name) is \(machine.isNewer ? "upgraded" : "downgraded")", at: now)
+        if machine.isOlder { machine.isOlder = false } else { machine.isNewer.toggle() }
+        trace.note("\(machine.name) has version \(version(of: machine))", at: now)
         restart(machine, after: span(.milliseconds(20), .seconds(2)))
         return true
+    }
+
+    /// An older daemon is upgraded after the faults, as soon as its machine runs.
+    func finishUpgrade(of machine: Machine) {
+        guard machine.isOlder else { return }
+        guard machine.pausedUntil < now else {
+            return queue.insert(.relief(.upgrade(machine.index)), at: machine.pausedUntil + 1)
+        }
+        crash(machine)
+        machine.isOlder = false
+        trace.note("\(machine.name) has version \(version(of: machine))", at: now)
+        restart(machine, after: 0)
     }
 }

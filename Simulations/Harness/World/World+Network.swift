@@ -32,7 +32,7 @@ extension World {
     }
 
     /// The machine that has this address; all addresses are 10.x.y.z, and count from 1.
-    private func resident(of address: PeerAddress) -> Machine? {
+    func resident(of address: PeerAddress) -> Machine? {
         guard address.ip.count == 4, address.ip[0] == 10, address.port == World.port else {
             return nil
         }

@@ -15,6 +15,7 @@ extension World {
         case .claimGranted(let task, let token):
             counts.grants += 1
             noteGrant(ContainerID(task: task, token: token), to: machine)
+            noteClaim(ContainerID(task: task, token: token), by: machine)
             clients.claimed(task, at: now)
             if isStudy { log.claimAnswered(machine.index, at: now) }
             checker.granted(task, token, to: machine.name, at: now)
@@ -22,13 +23,7 @@ extension World {
             counts.denials += 1
             if isStudy { log.claimAnswered(machine.index, at: now) }
         case .taskChanged(let task):
-            // Only confirmed ends are looked at; what a task is said to be otherwise costs much to tell.
-            guard !isStudy, let node = machine.node, node.hasEnded(task),
-                let status = node.task(task)
-            else { return }
-            let job = clients.number(of: task).map { clients.jobs[$0] }
-            checker.saw(
-                status, wasCancelWished: job?.isCancelWished ?? false, by: machine.name, at: now)
+            if !isStudy { checkChange(of: task, on: machine) }
         case .leaseLapsed:
             counts.lapses += 1
         case .lockLeader(let leader):
@@ -50,6 +45,31 @@ extension World {
         }
     }
 
+    /// Looks at confirmed ends, and at tasks with files; the status of any other costs too much.
+    private func checkChange(of task: TaskID, on machine: Machine) {
+        guard let node = machine.node, let job = job(of: task),
+            job.leavesTrees || node.hasEnded(task), let status = node.task(task)
+        else { return }
+        if job.leavesTrees { checkFiles(of: status, by: machine) }
+        guard node.hasEnded(task) else { return }
+        historyChecker.ended(task, at: now)
+        checker.saw(
+            status, wasCancelWished: job.isCancelWished,
+            lackedInputs: treeChecker.lackedInputs(task), by: machine.name, at: now)
+    }
+
+    /// The first node that collects a task has kept it for as long as the history's limits say.
+    private func checkCollection(of task: TaskID, by machine: Machine) {
+        guard !checker.isCollected(task) else { return }
+        switch historyChecker.judge(
+            task, retention: clients.retention, cap: clients.historyCap, at: now)
+        {
+        case .early: checker.fail("\(machine.name) collected task \(task) too early", at: now)
+        case .cut: count(.taskCutFromHistory)
+        case .expired, nil: break
+        }
+    }
+
     /// Nothing that was acknowledged leaves a disk before it has ended, nor comes back after.
     func checkRecords(_ writes: [DurableWrite], by machine: Machine) {
         guard !isStudy else { return }
@@ -65,6 +85,7 @@ extension World {
                     clients.number(of: task).map { clients.jobs[$0].isAcknowledged } ?? false
                 checker.dropped(
                     task, isAcknowledged: isAcknowledged, by: machine.name, at: now)
+                checkCollection(of: task, by: machine)
                 checker.collected(task, by: machine.name)
             default: break
             }

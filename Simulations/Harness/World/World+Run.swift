@@ -63,6 +63,18 @@ extension World {
         // what happens when it lapses.
         let share = World.longTaskShares[clients.random.index(below: World.longTaskShares.count)]
         clients.longTaskShare = scenario.longTaskShare ?? share
+        guard scenario.features >= .files else { return }
+        files.draw(for: scenario)
+        if scenario.retention == nil, drawn == short, files.random.happens(0.5) {
+            clients.historyCap = (countMax: 2 + files.random.index(below: 40), keptAtLeast: short)
+            clients.retention = .seconds(3_600)
+        }
+        guard files.isRollingUpgrade else { return }
+        // With one or two older nodes the upgrade often ends while faults still happen.
+        let olderCount = [1, 2, machines.count][files.random.index(below: 3)]
+        for machine in machines.shuffled(using: &files.random).prefix(olderCount) {
+            machine.isOlder = true
+        }
     }
 
     /// The share of tasks that need an image.
@@ -121,6 +133,10 @@ extension World {
             }
             let number = clients.add(job)
             queue.insert(.client(.submit(number)), at: due)
+            if job.leavesTrees {
+                let pause = files.random.duration(upTo: .seconds(2)).nanoseconds
+                queue.insert(.client(.lookAtFiles(number)), at: due + pause)
+            }
             let later = due + clients.random.duration(upTo: .seconds(6)).nanoseconds
             if clients.random.happens(0.12) {
                 queue.insert(.client(.cancel(number)), at: later)
@@ -168,6 +184,7 @@ extension World {
             let image = library.images[clients.random.index(below: library.images.count)]
             spec.rootfs = .image(image.name, nil)
         }
+        if scenario.features >= .files { files.equip(&spec, scale: scenario.fileScale) }
         return spec
     }
 

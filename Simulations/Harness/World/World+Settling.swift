@@ -22,6 +22,7 @@ extension World {
         for machine in present {
             guard let node = machine.node else { return "\(machine.name) is down" }
             if machine.frozenUntil > now { return "\(machine.name) is frozen" }
+            if machine.isOlder { return "\(machine.name) is not upgraded" }
             if !node.isMember { return "\(machine.name) has not joined" }
         }
         if isCopyAround, let impostor {
@@ -79,15 +80,17 @@ extension World {
     }
 
     /// Whether nodes drop ended tasks within this run.
-    var isCollecting: Bool { clients.retention < .seconds(600) }
+    var isCollecting: Bool { clients.shortestKeeping < .seconds(600) }
 
     /// Whether nobody who is there can be expected to bring the task to its end.
-    private func isExcused(_ job: Job) -> Bool {
+    func isExcused(_ job: Job) -> Bool {
         if !job.disks.isEmpty, job.disks.allSatisfy({ isAway($0) }) { return true }
         guard !absentees.isEmpty else { return false }
         // A task that waits for its node may wait for one that is away; a client that stays with
         // its node may wait for it, too.
         if job.spec.onPartition == .wait { return true }
+        // The others may know an absent node as older, and then refuse files.
+        if !job.isAcknowledged, job.spec.files != nil, files.isRollingUpgrade { return true }
         return !job.isAcknowledged && isCollecting
             && job.machine.map { absentees.contains($0) } ?? false
     }
@@ -155,8 +158,9 @@ extension World {
     /// Goes on until everything that was asked so far is answered, and fails with what never is.
     func checkAnswers() {
         let last = RequestID(lastRequest)
-        let end = now + answerMax
+        let start = now
         while checker.violation == nil, let (request, entry) = clients.unanswered(upTo: last) {
+            let end = start + answerMax(for: entry.purpose)
             guard now < end else {
                 return checker.fail(
                     "\(place(entry.machine).name) never answered request \(request.value) "
@@ -166,6 +170,16 @@ extension World {
         }
     }
 
-    /// How long an answer may take, in nanoseconds.
-    var answerMax: Int64 { (scenario.answerMax * scenario.absenceScale).nanoseconds }
+    /// How long an answer may take, in nanoseconds; some first wait for a tree, within a bound.
+    func answerMax(for purpose: Clients.Purpose) -> Int64 {
+        let treeWait: Duration =
+            switch purpose {
+            case .submit(let number) where clients.jobs[number].spec.files?.inputs != nil:
+                blobTiming.copyTimeMax
+            case .files(.copyInputs): blobTiming.copyTimeMax
+            case .files(.snapshot): blobTiming.storeWait
+            default: .zero
+            }
+        return (scenario.answerMax * scenario.absenceScale + treeWait).nanoseconds
+    }
 }

@@ -26,6 +26,8 @@ package final class World {
         case answered(Int, life: UInt64, WriteQueue.Answer)
         /// A container goes a step further.
         case step(Int, VirtualRuntime.Step)
+        /// A blob store goes a step further.
+        indirect case blobs(Int, life: UInt64, BlobStep)
         /// The driver's clock and pressure reports are due.
         case report(Int, life: UInt64)
         /// A daemon starts, unless it has been started since.
@@ -57,7 +59,11 @@ package final class World {
     var network: VirtualNetwork
     /// What must hold at every step.
     package internal(set) var checker = Checker()
+    var outputChecker: OutputChecker
+    var treeChecker = TreeChecker()
+    var historyChecker = HistoryChecker()
     var clients: Clients
+    var files: FileWorkload
     /// The images that tasks may need.
     let library: ImageLibrary
     var namedImages: Set<Int> = []
@@ -79,6 +85,10 @@ package final class World {
     var lastWipe: Int64?
     /// When a disk last went, or went back, with what it held.
     var lastLoss: Int64 = .min
+    /// When the faults ended, or the absent machines came back.
+    var lastRepair: Int64 = 0
+    /// Since when every tree that has survived must be readable through any node.
+    var auditStart: Int64?
     /// Nothing goes wrong before then.
     var calmUntil: Int64 = 0
     /// Who stays away in the first part of the liveness phase.
@@ -104,6 +114,9 @@ package final class World {
         network = VirtualNetwork(count: scenario.nodeCount + copies, seed: seeds.next())
         clients = Clients(seed: seeds.next())
         library = ImageLibrary(seed: scenario.seed)
+        files = FileWorkload(seed: scenario.seed)
+        let logStoreWait = BlobTiming(profile: scenario.profile).logStoreWait
+        outputChecker = OutputChecker(storeWait: logStoreWait / VirtualClock.rateMax)
         faults = Faults(
             drawnFrom: scenario.faultKinds, isSwarm: scenario.isSwarm, using: &random.incidents)
         for index in 0..<scenario.nodeCount {
@@ -160,6 +173,8 @@ package final class World {
         case .answered(let index, let life, let answer):
             answered(answer, place(index), life)
         case .step(let index, let step): advance(place(index), step)
+        case .blobs(let index, let life, let step):
+            if place(index).life == life { advance(place(index), step) }
         case .report(let index, let life): report(place(index), life)
         case .start(let index, let life):
             if place(index).life == life { start(place(index)) }
@@ -184,6 +199,9 @@ package final class World {
         }
         counts.nodeEvents += 1
         if !isStudy { trace.note(event, by: machine, at: now) }
+        if case .request(let request, .submit(let spec, let task, _)) = event {
+            noteSubmission(request, of: spec, as: task, at: machine)
+        }
         var pending: [NodeEffect] = []
         swap(&pending, &effects)
         machine.node?.handle(event, at: machine.clock.local(at: now)) { pending.append($0) }
@@ -247,25 +265,12 @@ package final class World {
             machine.disk.submit(writes, ticket)
             workDisk(of: machine)
         case .container(let id, let command):
-            var refusal: ContainerEvent?
-            if case .start = command { checkStart(of: id, on: machine) }
-            if case .create(let spec) = command {
-                if lacksMemory(for: spec, on: machine) { refusal = .declined("memory is in use") }
-                if spec.onPartition == .rerun, !isGuarded(machine) {
-                    refusal = .vanished("no guard")
-                }
-            }
-            let steps = machine.runtime.perform(command, on: id, refusal: refusal)
-            if case .create(let spec) = command {
-                checkImage(of: spec, id, on: machine)
-                checkRoom(for: id, on: machine)
-                counts.creates += 1
-                checker.created(id, on: machine.name, at: now)
-            }
-            schedule(steps, on: machine)
+            perform(command, on: id, of: machine)
         case .armGuard(let deadline):
             arm(machine, until: deadline)
         case .image(let command):
+            perform(command, of: machine)
+        case .blobs(let command):
             perform(command, of: machine)
         case .readLog(let read, let container, let start, let waitAtMost):
             readLog(read, container, start, waitAtMost, on: machine)
@@ -288,21 +293,6 @@ package final class World {
         case .stop:
             break  // As the daemon does it: once all that the event asked for is done.
         }
-    }
-
-    private func readLog(
-        _ read: LogReadID, _ container: ContainerID, _ start: LogStart, _ wait: Duration,
-        on machine: Machine
-    ) {
-        var chunk: LogChunk?
-        if let found = machine.runtime[container] {
-            var isEnd = false
-            if case .ended = found.phase { isEnd = true }
-            chunk = LogChunk(entries: [], next: start.fallback, isEnd: isEnd)
-        }
-        let delay = chunk?.isEnd == false ? wait.nanoseconds : 1_000_000
-        queue.insert(
-            .tell(machine.index, life: machine.life, .logRead(read, chunk)), at: now + delay)
     }
 
     private func report(_ machine: Machine, _ life: UInt64) {
@@ -334,48 +324,6 @@ struct WorldRandom {
         incidents = seeds.split()
         crashes = seeds.split()
     }
-}
-
-/// What a run counts.
-package struct Counts: Sendable {
-    /// Events of the world.
-    package var events = 0
-    /// Events that nodes took in.
-    package var nodeEvents = 0
-    /// Datagrams that were sent.
-    package var datagrams = 0
-    /// Stream frames that were sent.
-    package var frames = 0
-    /// Bytes that were sent.
-    package var bytes = 0
-    /// Requests to the lock for claims.
-    package var claimRequests = 0
-    /// Tasks that were asked for in them.
-    package var claims = 0
-    /// Claims that were granted.
-    package var grants = 0
-    /// Claims that were not granted.
-    package var denials = 0
-    /// Committed entries of the lock that were compared.
-    package var entries = 0
-    /// Acknowledgements of which the disks were counted.
-    package var acknowledgements = 0
-    /// Second copies of images that were checked against the disks.
-    package var imageCopies = 0
-    /// Nodes that have left when they were asked to.
-    package var departures = 0
-    /// Containers that were made.
-    package var creates = 0
-    /// Programs that were started.
-    package var starts = 0
-    /// Leases that ended before they were renewed.
-    package var lapses = 0
-    /// Minorities that stayed away while the rest had to go on.
-    package var minorities = 0
-    /// Daemons that stopped since another one had their key.
-    package var clonesStopped = 0
-    /// What went wrong, by kind.
-    package var incidents: [FaultKind: Int] = [:]
 }
 
 extension Scenario {

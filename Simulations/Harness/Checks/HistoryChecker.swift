@@ -1,0 +1,38 @@
+package import Model
+
+/// Checks that an ended task is kept for as long as the limits of the history say.
+package struct HistoryChecker: Sendable {
+    /// Why a task may be collected.
+    package enum Verdict: Equatable, Sendable {
+        /// Its retention has passed.
+        case expired
+        /// Enough other tasks have ended.
+        case cut
+        /// It may not be collected yet.
+        case early
+    }
+
+    private var ends: [TaskID: Int64] = [:]
+
+    /// Makes a checker that has seen no end.
+    package init() {}
+
+    /// A node shows a confirmed end; the first one counts.
+    package mutating func ended(_ task: TaskID, at time: Int64) {
+        if ends[task] == nil { ends[task] = time }
+    }
+
+    /// Judges the collection of a task; `nil` when it has not ended.
+    ///
+    /// Nodes order ends by wall clocks that may disagree, so any other end counts as a newer one.
+    package func judge(
+        _ task: TaskID, retention: Duration, cap: (countMax: Int, keptAtLeast: Duration)?,
+        at time: Int64
+    ) -> Verdict? {
+        guard let end = ends[task] else { return nil }
+        let age = Duration.nanoseconds(time - end) * VirtualClock.rateMax
+        if age >= retention { return .expired }
+        guard let cap, age >= cap.keptAtLeast, ends.count > cap.countMax else { return .early }
+        return .cut
+    }
+}

@@ -1,0 +1,111 @@
+package import Cluster
+package import Model
+
+/// Checks that an ended task shows the outputs of the attempt whose outcome stands, and no others.
+package struct OutputChecker: Sendable {
+    /// What one attempt's node asked of its blob store, and what that answered.
+    private struct Attempt {
+        var hasRun = false
+        /// When the outputs were asked for, while the answer is outstanding.
+        var asked: Int64?
+        /// Whether an answer took so long that the node may have gone on without it.
+        var wasLate = false
+        /// There can be several, because a restarted daemon asks again.
+        var answers: Set<AttemptOutputs> = []
+    }
+
+    /// How long a node waits at least for its outputs to be stored, in nanoseconds.
+    private let storeWait: Int64
+    private var attempts: [ContainerID: Attempt] = [:]
+    /// The newest claim on each task, and the attempt whose end it would close.
+    private var claims: [TaskID: (token: FencingToken, closes: FencingToken?)] = [:]
+    private var confirmed: [TaskID: AttemptOutputs] = [:]
+
+    /// Makes a checker for nodes that wait this long for their blob store.
+    package init(storeWait: Duration) {
+        self.storeWait = storeWait.nanoseconds
+    }
+
+    // MARK: Events
+
+    /// A claim was granted to a node, whose newest attempt at the task is then `latest`.
+    ///
+    /// Only the newest claim can close a task. If it makes no attempt of its own, it closes the end
+    /// that an earlier one has reported.
+    package mutating func granted(_ claim: ContainerID, latest: FencingToken?) {
+        claims[claim.task] = (claim.token, latest)
+    }
+
+    /// An attempt's program has started.
+    package mutating func ran(_ id: ContainerID) { attempts[id, default: Attempt()].hasRun = true }
+
+    /// A node has asked for an attempt's outputs to be stored.
+    package mutating func asked(_ id: ContainerID, at time: Int64) {
+        attempts[id, default: Attempt()].asked = time
+    }
+
+    /// The blob store has answered.
+    package mutating func stored(_ outputs: AttemptOutputs, of id: ContainerID, at time: Int64) {
+        var attempt = attempts[id] ?? Attempt()
+        attempt.wasLate = isLate(attempt, at: time)
+        attempt.asked = nil
+        attempt.answers.insert(outputs)
+        attempts[id] = attempt
+    }
+
+    /// A node shows an ended task; returns what is wrong with its outputs.
+    ///
+    /// Without `storesLogs` an older member may have kept a task without files from storing its log.
+    package mutating func saw(_ status: TaskStatus, storesLogs: Bool, at time: Int64) -> String? {
+        if status.isUnconfirmed { return foreignTrees(in: status, of: status.token) }
+        if let known = confirmed[status.id] {
+            return known == status.outputs ? nil : "another node showed other outputs"
+        }
+        confirmed[status.id] = status.outputs
+        let token = standingAttempt(of: status.id)
+        if let problem = foreignTrees(in: status, of: token) { return problem }
+        guard let token, isOwnOutcome(status, of: token),
+            let attempt = attempts[ContainerID(task: status.id, token: token)], attempt.hasRun,
+            !attempt.answers.contains(status.outputs), !isLate(attempt, at: time),
+            status.spec.files != nil || storesLogs
+        else { return nil }
+        return "the outputs of its attempt \(token) are missing"
+    }
+
+    // MARK: Queries
+
+    /// The outputs of a task's confirmed outcome.
+    package func outputs(of task: TaskID) -> AttemptOutputs? { confirmed[task] }
+
+    /// The attempt whose outcome stands, once the task is closed.
+    package func standingAttempt(of task: TaskID) -> FencingToken? { claims[task]?.closes }
+
+    /// Whether the task was closed by a later claim than that of its attempt.
+    package func isClosedBySuccessor(_ task: TaskID) -> Bool {
+        claims[task].map { $0.token != $0.closes } ?? false
+    }
+
+    /// Whether the blob store has ever answered for this attempt.
+    package func wasStored(_ id: ContainerID) -> Bool { attempts[id]?.answers.isEmpty == false }
+
+    private func foreignTrees(in status: TaskStatus, of token: FencingToken?) -> String? {
+        guard !status.outputs.trees.isEmpty else { return nil }
+        guard let token else { return "it has outputs without an attempt" }
+        let answers = attempts[ContainerID(task: status.id, token: token)]?.answers ?? []
+        return answers.contains(status.outputs)
+            ? nil : "its outputs are not those of its attempt \(token)"
+    }
+
+    /// Whether the attempt has reported this outcome; any node can cancel a task or declare it lost.
+    private func isOwnOutcome(_ status: TaskStatus, of token: FencingToken) -> Bool {
+        switch status.state {
+        case .complete, .failed: true
+        case .canceled: status.attempts.contains { $0.token == token && $0.phase == .canceled }
+        case .lost, .queued, .claimed, .running: false
+        }
+    }
+
+    private func isLate(_ attempt: Attempt, at time: Int64) -> Bool {
+        attempt.wasLate || attempt.asked.map { time - $0 >= storeWait } ?? false
+    }
+}

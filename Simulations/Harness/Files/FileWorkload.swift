@@ -1,0 +1,59 @@
+import Model
+
+/// What a run's tasks do with files, and how much room nodes have for them.
+///
+/// It draws from a sequence of its own, so the rest of a run is drawn the same with and without files.
+struct FileWorkload {
+    /// Draws every choice about files.
+    var random: SeededGenerator
+    /// The trees that were made so far.
+    var library: TreeLibrary
+    /// How much space each node's trees may take.
+    private(set) var budgetBytes = FileWorkload.ampleBytes
+    /// Whether some nodes start with a version that has no files.
+    private(set) var isRollingUpgrade = false
+    /// Whether the run goes on until the trees that nobody needs are gone, which takes a minute.
+    private(set) var awaitsCleanup = false
+    private var uploadCount = 0
+
+    private static let ampleBytes: UInt64 = 1 << 40
+    private static let fileShare = 0.12
+    private static let logShare = 0.08
+    /// How many uploads are used by several tasks.
+    private static let sharedUploadCount = 3
+
+    init(seed: UInt64) {
+        random = SeededGenerator(seed: Digest.mix(Digest.start, seed))
+        library = TreeLibrary(seed: seed)
+    }
+
+    /// Whether nodes may have to evict trees.
+    var isBudgetTight: Bool { budgetBytes < FileWorkload.ampleBytes }
+
+    /// Draws the kind of run, as far as the scenario leaves it open.
+    mutating func draw(for scenario: Scenario) {
+        let tightBytes = UInt64((12 + random.index(below: 12)) * TreeLibrary.sizeBytesMax)
+        let drawn = (random.happens(0.15), random.happens(0.2), random.happens(0.1))
+        if scenario.isBudgetTight ?? drawn.0 { budgetBytes = tightBytes }
+        isRollingUpgrade = scenario.isRollingUpgrade ?? drawn.1
+        awaitsCleanup = scenario.awaitsCleanup ?? drawn.2
+    }
+
+    /// Gives some tasks files, and lets some write a log.
+    mutating func equip(_ spec: inout TaskSpec, scale: Double) {
+        let hasFiles = random.happens(FileWorkload.fileShare * scale)
+        if random.happens(hasFiles ? 0.5 : FileWorkload.logShare * scale) {
+            spec.command.append(Behaviour.verboseFlag)
+        }
+        if hasFiles { spec.files = TaskFiles(inputs: drawInputs()) }
+    }
+
+    private mutating func drawInputs() -> FileTree? {
+        if random.happens(0.15) { return nil }
+        if random.happens(0.3) {
+            return library.tree(of: .inputs(random.index(below: FileWorkload.sharedUploadCount)))
+        }
+        uploadCount += 1
+        return library.tree(of: .inputs(FileWorkload.sharedUploadCount + uploadCount))
+    }
+}

@@ -1,0 +1,63 @@
+import Cluster
+import Model
+
+/// Where a file tree comes from.
+enum TreeSource: Hashable {
+    /// A client's upload; tasks with the same number share it.
+    case inputs(Int)
+    /// The files that one attempt has left.
+    case outputs(ContainerID)
+    /// One attempt's log.
+    case log(ContainerID)
+    /// The files of a running attempt.
+    case snapshot(ContainerID, SnapshotID)
+}
+
+/// The file trees that exist in a world; each source has a digest of its own.
+struct TreeLibrary {
+    private let seed: UInt64
+    private var trees: [BlobDigest: (tree: FileTree, source: TreeSource)] = [:]
+
+    /// The largest ordinary tree.
+    static let sizeBytesMax = 2 << 20
+    /// One tree in this many is `largeFactor` times as large, so that faults interrupt its transfer.
+    private static let largeInterval = 12
+    private static let largeFactor = 8
+
+    init(seed: UInt64) {
+        self.seed = seed
+    }
+
+    /// The tree of a source; the same one each time.
+    mutating func tree(of source: TreeSource) -> FileTree {
+        var random = SeededGenerator(seed: words(of: source).reduce(seed, Digest.mix))
+        guard let digest = BlobDigest(random.bytes(BlobDigest.sizeBytes)) else {
+            preconditionFailure("a digest of the right size was refused")
+        }
+        let factor = random.index(below: Self.largeInterval) == 0 ? Self.largeFactor : 1
+        let tree = FileTree(
+            digest: digest, sizeBytes: UInt64(1 + random.index(below: Self.sizeBytesMax) * factor),
+            entryCount: UInt64(1 + random.index(below: 100)))
+        trees[digest] = (tree, source)
+        return tree
+    }
+
+    /// The tree with this digest, if one was made.
+    subscript(digest: BlobDigest) -> FileTree? { trees[digest]?.tree }
+
+    /// Where the tree with this digest comes from.
+    func source(of digest: BlobDigest) -> TreeSource? { trees[digest]?.source }
+
+    private func words(of source: TreeSource) -> [UInt64] {
+        switch source {
+        case .inputs(let number): [1, UInt64(number)]
+        case .outputs(let id): [2] + words(of: id)
+        case .log(let id): [3] + words(of: id)
+        case .snapshot(let id, let snapshot): [4, snapshot.value] + words(of: id)
+        }
+    }
+
+    private func words(of id: ContainerID) -> [UInt64] {
+        [id.task.value.high, id.task.value.low, UInt64(id.token.generation), id.token.index]
+    }
+}

@@ -1,0 +1,49 @@
+package import Cluster
+package import Model
+
+/// One machine's blob store; it outlives daemon and machine, but not the disk.
+package struct VirtualBlobs: Sendable {
+    private var trees: [BlobDigest: (tree: StoredTree, since: Int64)] = [:]
+    private var partial: [BlobRoot: UInt64] = [:]
+    private var lastSerial: UInt64 = 0
+    /// The disk space of the whole trees.
+    package private(set) var usedBytes: UInt64 = 0
+
+    /// Makes an empty store.
+    package init() {}
+
+    /// Stores a tree, or stores it again under a new serial.
+    package mutating func add(_ tree: FileTree, at now: Int64) -> StoredTree {
+        lastSerial += 1
+        let stored = StoredTree(digest: tree.digest, diskBytes: tree.sizeBytes, serial: lastSerial)
+        if !has(tree.digest) { usedBytes += stored.diskBytes }
+        trees[tree.digest] = (stored, trees[tree.digest]?.since ?? now)
+        partial[.tree(tree.digest)] = nil
+        return stored
+    }
+
+    /// Removes a tree unless it was stored again since; returns whether it was removed.
+    package mutating func drop(_ tree: StoredTree) -> Bool {
+        guard trees[tree.digest]?.tree.serial == tree.serial else { return false }
+        trees[tree.digest] = nil
+        usedBytes -= tree.diskBytes
+        return true
+    }
+
+    /// Keeps more bytes of a fetch; returns how many have arrived, in earlier fetches too.
+    package mutating func receive(_ bytes: UInt64, of root: BlobRoot) -> UInt64 {
+        partial[root, default: 0] += bytes
+        return partial[root, default: 0]
+    }
+
+    /// The whole trees, in order of their digests.
+    package var inventory: [StoredTree] {
+        trees.values.map(\.tree).sorted { $0.digest < $1.digest }
+    }
+
+    /// Whether all of a tree is here.
+    package func has(_ digest: BlobDigest) -> Bool { trees[digest] != nil }
+
+    /// Since when a tree has been here without a break.
+    package func storedSince(_ digest: BlobDigest) -> Int64? { trees[digest]?.since }
+}

@@ -1,0 +1,184 @@
+import Cluster
+import Model
+
+/// What a daemon's blob store does next; void when the daemon has stopped.
+enum BlobStep {
+    /// It lists what is on disk.
+    case open
+    /// It carries out a command of the core.
+    case perform(BlobCommand)
+    /// It goes on with a fetch.
+    case transfer(BlobTransfer)
+    /// The runner deletes a log whose tree is stored.
+    case expireLog(ContainerID)
+}
+
+/// The blob store of each machine takes commands and reports, as `BlobSeam` describes.
+extension World {
+    /// A daemon has started; its store reports a little later.
+    func openBlobs(of machine: Machine) {
+        guard features(of: machine) >= .files else { return }
+        schedule(.open, on: machine, after: storeDelay(of: machine))
+    }
+
+    /// Checks a command of the core, and carries it out after a while.
+    func perform(_ command: BlobCommand, of machine: Machine) {
+        guard features(of: machine) >= .files else {
+            return checker.fail("\(machine.name) has no blob store, but used it", at: now)
+        }
+        var delay = storeDelay(of: machine)
+        switch command {
+        case .drop(let trees): checkDrop(of: trees.map(\.digest), by: machine)
+        case .storeOutputs(let id, let files):
+            checkStoring(of: id, on: machine)
+            if files != nil { delay += packingDelay() }
+        case .snapshot: delay += packingDelay()
+        case .fetch, .readLog: break
+        }
+        schedule(.perform(command), on: machine, after: delay)
+    }
+
+    func schedule(_ step: BlobStep, on machine: Machine, after delay: Int64) {
+        queue.insert(.blobs(machine.index, life: machine.life, step), at: now + delay)
+    }
+
+    /// A step's time has come; the store stands still with its daemon.
+    func advance(_ machine: Machine, _ step: BlobStep) {
+        guard machine.frozenUntil <= now else {
+            return schedule(step, on: machine, after: machine.frozenUntil - now)
+        }
+        sendInventory(of: machine)
+        switch step {
+        case .open: break
+        case .perform(let command): carryOut(command, on: machine)
+        case .transfer(let transfer): advance(transfer, on: machine)
+        case .expireLog(let id): if machine.runtime[id] == nil { machine.logs.remove(id) }
+        }
+    }
+
+    /// Puts a tree on a machine's disk, and tells its node.
+    func store(_ tree: FileTree, on machine: Machine) {
+        sendInventory(of: machine)
+        tell(machine, .blobs(.stored(machine.blobs.add(tree, at: now))))
+        reportUsage(of: machine)
+    }
+
+    /// Whether the store takes an upload or a fetch; outputs are refused only by a full disk.
+    func hasRoom(for tree: FileTree, on machine: Machine) -> Bool {
+        if machine.blobs.has(tree.digest) { return true }
+        // As in the daemon, the store may exceed its budget while the core makes room.
+        return !machine.disk.isFull
+            && machine.blobs.usedBytes + tree.sizeBytes <= 2 * files.budgetBytes
+    }
+
+    /// A few of a machine's trees, or all of them, turn out to be damaged.
+    func damageTrees(on machine: Machine) -> Bool {
+        guard machine.frozenUntil <= now else { return false }
+        if machine.node != nil, features(of: machine) >= .files { sendInventory(of: machine) }
+        let share = files.random.happens(0.3) ? 1 : 0.1
+        let damaged = machine.blobs.inventory.filter { _ in files.random.happens(share) }
+        guard !damaged.isEmpty else { return false }
+        for tree in damaged where machine.blobs.drop(tree) {
+            treeChecker.removed(tree.digest, at: now)
+        }
+        tell(machine, .blobs(.lost(damaged.map(\.digest))))
+        reportUsage(of: machine)
+        return true
+    }
+
+    // MARK: Commands
+
+    private func carryOut(_ command: BlobCommand, on machine: Machine) {
+        switch command {
+        case .fetch(let root, let peer): beginFetch(of: root, from: peer, on: machine)
+        case .drop(let trees):
+            for tree in trees where machine.blobs.drop(tree) { dropped(tree.digest, by: machine) }
+            reportUsage(of: machine)
+        case .storeOutputs(let id, let files):
+            let outputs = storeOutputs(of: id, hasFiles: files != nil, on: machine)
+            if !isStudy { outputChecker.stored(outputs, of: id, at: now) }
+            tell(machine, .blobs(.outputsStored(id, outputs)))
+        case .snapshot(let snapshot, let id, _, _):
+            let result = takeSnapshot(snapshot, of: id, on: machine)
+            tell(machine, .blobs(.snapshotTaken(snapshot, result)))
+        case .readLog(let read, _, let tree, let start):
+            var chunk: LogChunk?
+            if machine.blobs.has(tree), case .log(let id)? = files.library.source(of: tree) {
+                chunk = VirtualLog.read(id, from: start)
+                count(.storedLogRead)
+            }
+            tell(machine, .logRead(read, chunk))
+        }
+    }
+
+    private func storeOutputs(
+        of id: ContainerID, hasFiles: Bool, on machine: Machine
+    ) -> AttemptOutputs {
+        var outputs = AttemptOutputs()
+        guard !machine.disk.isFull else {
+            if hasFiles { outputs.failure = "no space left on device" }
+            return outputs
+        }
+        if machine.logs.contains(id) {
+            outputs.log = files.library.tree(of: .log(id))
+            let lifetime = files.random.nanoseconds(.seconds(1), .seconds(10))
+            if files.random.happens(0.7) { schedule(.expireLog(id), on: machine, after: lifetime) }
+        }
+        if hasFiles {
+            let tree = files.library.tree(of: .outputs(id))
+            // What an attempt has left does not change, so its digest decides.
+            switch tree.digest.bytes[0] % 16 {
+            case 0: outputs.failure = "a file is too large"
+            case 1, 2: break
+            default: outputs.files = tree
+            }
+        }
+        for tree in outputs.trees { store(tree, on: machine) }
+        return outputs
+    }
+
+    private func takeSnapshot(
+        _ snapshot: SnapshotID, of id: ContainerID, on machine: Machine
+    ) -> Result<FileTree, Refusal> {
+        guard machine.runtime[id]?.hasLayer == true else {
+            return .failure(Refusal(.notFound, "the container is gone"))
+        }
+        guard !machine.disk.isFull else {
+            return .failure(Refusal(.unavailable, "no space left on device"))
+        }
+        let tree = files.library.tree(of: .snapshot(id, snapshot))
+        store(tree, on: machine)
+        return .success(tree)
+    }
+
+    // MARK: Reports
+
+    /// Sends the inventory, unless this daemon has had it.
+    private func sendInventory(of machine: Machine) {
+        guard machine.inventoryLife != machine.life else { return }
+        machine.inventoryLife = machine.life
+        tell(machine, .blobs(.inventory(machine.blobs.inventory)))
+        reportUsage(of: machine)
+    }
+
+    private func reportUsage(of machine: Machine) {
+        let usedBytes = machine.blobs.usedBytes
+        if usedBytes >= files.budgetBytes / 100 * 90 { treeChecker.nearlyFilled(machine.index) }
+        tell(machine, .blobs(.usage(usedBytes: usedBytes, budgetBytes: files.budgetBytes)))
+    }
+
+    // MARK: Delays
+
+    /// How long the disk takes; no time in a study, whose figures are about scheduling.
+    private func storeDelay(of machine: Machine) -> Int64 {
+        isStudy ? 0 : files.random.nanoseconds(machine.syncMin, machine.syncMax)
+    }
+
+    /// How long packing `/work` takes: sometimes long enough for a lease to lapse meanwhile.
+    private func packingDelay() -> Int64 {
+        let isSlow = isSafetyPhase && files.random.happens(0.15)
+        return files.random.nanoseconds(.milliseconds(1), isSlow ? .seconds(6) : .milliseconds(80))
+    }
+
+    func count(_ activity: FileActivity) { counts.files[activity, default: 0] += 1 }
+}

@@ -1,0 +1,81 @@
+import Cluster
+import Model
+
+/// What must become of the trees once the cluster has settled.
+extension World {
+    /// Time for fetches and clock drift, beyond the nodes' own intervals.
+    private static let slack: Duration = .seconds(15)
+
+    /// Needed trees get their second copy and can be read through any node; the others go.
+    func auditFiles() {
+        guard checker.violation == nil, scenario.features >= .files else { return }
+        let repairTime = blobTiming.auditInterval + blobTiming.repairDelay + World.slack
+        demand(within: repairTime) { missingCopy }
+        auditStart = now
+        for job in clients.jobs where job.leavesTrees && !checker.isCollected(job.id) {
+            readResults(of: job, on: machines[files.random.index(below: machines.count)])
+            for tree in neededTrees(of: job) where holderCount(of: tree) > 1 { count(.treeAudited) }
+        }
+        checkAnswers()
+        guard files.awaitsCleanup else { return }
+        let keptTime = isCollecting ? clients.shortestKeeping : .zero
+        demand(within: keptTime + blobTiming.unnamedGrace + repairTime) {
+            excessHistory ?? unneededTree
+        }
+    }
+
+    /// Runs until there is no problem, or fails with the one that is left.
+    private func demand(within limit: Duration, _ problem: () -> String?) {
+        let end = now + limit.nanoseconds
+        while checker.violation == nil, let left = problem() {
+            guard now < end else { return checker.fail("after the faults, \(left)", at: now) }
+            run(until: min(end, now + 1_000_000_000))
+        }
+    }
+
+    /// A needed tree that has survived on one node alone.
+    private var missingCopy: String? {
+        // Evicted trees are not copied again.
+        guard machines.count > 1, !treeChecker.wasAnyNearlyFull else { return nil }
+        for job in clients.jobs where job.leavesTrees && !isExcused(job) {
+            for tree in neededTrees(of: job) where holderCount(of: tree) == 1 {
+                return "only one node has the tree \(tree.short), which task \(job.id) needs"
+            }
+        }
+        return nil
+    }
+
+    /// A tree that its node keeps although its table does not name it.
+    private var unneededTree: String? {
+        for machine in machines {
+            let named = Set(machine.node?.ask { $0.namedTrees } ?? [])
+            for tree in machine.blobs.inventory where need(of: tree.digest, on: machine) == nil {
+                // The row of an attempt that was repeated names its log, for as long as the task stays.
+                if named.contains(tree.digest), isOfKeptTask(tree.digest, on: machine) { continue }
+                return
+                    "\(machine.name) still has the tree \(tree.digest.short), which no task needs"
+            }
+        }
+        return nil
+    }
+
+    /// A node that keeps more ended tasks than the history allows.
+    private var excessHistory: String? {
+        guard let countMax = clients.historyCap?.countMax else { return nil }
+        for machine in machines {
+            let count = clients.jobs.count { machine.node?.hasEnded($0.id) == true }
+            guard count > countMax else { continue }
+            return "\(machine.name) keeps \(count) ended tasks; the limit is \(countMax)"
+        }
+        return nil
+    }
+
+    private func isOfKeptTask(_ tree: BlobDigest, on machine: Machine) -> Bool {
+        switch files.library.source(of: tree) {
+        case .outputs(let id), .log(let id): machine.node?.task(id.task) != nil
+        case .inputs, .snapshot, nil: false
+        }
+    }
+
+    private func holderCount(of tree: BlobDigest) -> Int { machines.count { $0.blobs.has(tree) } }
+}

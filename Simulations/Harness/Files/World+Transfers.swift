@@ -1,0 +1,115 @@
+import Cluster
+import Gossip
+import Model
+
+/// A fetch that is under way, on a connection of its own.
+struct BlobTransfer {
+    let root: BlobRoot
+    /// The machine that sends.
+    let source: Int
+    /// The life of its daemon; the connection does not outlive it.
+    let sourceLife: UInt64
+    let bytesPerSecond: Int64
+    /// The bytes that the next step brings.
+    var stepBytes: UInt64 = 0
+    /// What has arrived on this connection.
+    var receivedBytes: UInt64 = 0
+    var lastProgress: Int64
+
+    /// How often a transfer reports progress, in nanoseconds.
+    static let stepTime: Int64 = 250_000_000
+    /// How long a transfer waits for a silent peer, in nanoseconds.
+    static let stallTime: Int64 = 10_000_000_000
+    /// The size of every image.
+    static let imageSizeBytes: UInt64 = 4 << 20
+}
+
+/// Trees and images move between blob stores; that takes time, and fails with the network.
+extension World {
+    func beginFetch(of root: BlobRoot, from peer: BlobPeer, on machine: Machine) {
+        if has(root, on: machine) { return complete(root, on: machine) }
+        guard let source = resident(of: peer.address), source.node != nil,
+            source.key.id == peer.node, features(of: source) >= .files
+        else { return end(root, .peerFailed("connection refused"), on: machine) }
+        let isSlow = isSafetyPhase && files.random.happens(0.2)
+        let transfer = BlobTransfer(
+            root: root, source: source.index, sourceLife: source.life,
+            bytesPerSecond: isSlow ? 4 << 20 : 100 << 20, lastProgress: now)
+        let conditions = network.conditions
+        let roundTrip = 2 * files.random.nanoseconds(conditions.delayMin, conditions.delayMax)
+        schedule(.transfer(transfer), on: machine, after: roundTrip)
+    }
+
+    func advance(_ transfer: BlobTransfer, on machine: Machine) {
+        let source = place(transfer.source)
+        let root = transfer.root
+        let isReset = isSafetyPhase && faults.has(.reset) && files.random.happens(0.02)
+        guard source.life == transfer.sourceLife, !isReset else {
+            return end(root, .peerFailed("connection reset"), on: machine)
+        }
+        guard source.frozenUntil <= now, areConnected(machine, source) else {
+            guard now - transfer.lastProgress < BlobTransfer.stallTime else {
+                return end(root, .peerFailed("the peer stalled"), on: machine)
+            }
+            return schedule(.transfer(transfer), on: machine, after: BlobTransfer.stepTime)
+        }
+        guard has(root, on: source) else { return end(root, .missing, on: machine) }
+        guard hasRoom(for: root, on: machine) else {
+            return end(root, .storeFailed("no space left on device"), on: machine)
+        }
+        receive(transfer, on: machine)
+    }
+
+    private func receive(_ transfer: BlobTransfer, on machine: Machine) {
+        let root = transfer.root
+        let sizeBytes = tree(root)?.sizeBytes ?? BlobTransfer.imageSizeBytes
+        let presentBytes = machine.blobs.receive(transfer.stepBytes, of: root)
+        guard presentBytes < sizeBytes else {
+            count(tree(root) == nil ? .imageFetched : .treeFetched)
+            return complete(root, on: machine)
+        }
+        var next = transfer
+        next.lastProgress = now
+        next.receivedBytes += transfer.stepBytes
+        let stepBytesMax = transfer.bytesPerSecond * BlobTransfer.stepTime / 1_000_000_000
+        next.stepBytes = min(sizeBytes - presentBytes, UInt64(stepBytesMax))
+        let delay = Int64(next.stepBytes) * 1_000_000_000 / transfer.bytesPerSecond
+        schedule(.transfer(next), on: machine, after: delay)
+        guard transfer.stepBytes > 0 else { return }
+        tell(machine, .blobs(.progress(root, receivedBytes: next.receivedBytes)))
+    }
+
+    private func complete(_ root: BlobRoot, on machine: Machine) {
+        if let tree = tree(root) { store(tree, on: machine) }
+        if case .image(let digest) = root, let image = library.image(digest) {
+            machine.images.add(image)
+        }
+        end(root, .complete, on: machine)
+    }
+
+    private func end(_ root: BlobRoot, _ result: FetchResult, on machine: Machine) {
+        if result != .complete { count(.fetchFailed) }
+        tell(machine, .blobs(.fetched(root, result)))
+    }
+
+    private func tree(_ root: BlobRoot) -> FileTree? {
+        if case .tree(let digest) = root { files.library[digest] } else { nil }
+    }
+
+    private func has(_ root: BlobRoot, on machine: Machine) -> Bool {
+        switch root {
+        case .tree(let digest): machine.blobs.has(digest)
+        case .image(let digest): library.image(digest).map(machine.images.isComplete) ?? false
+        }
+    }
+
+    private func hasRoom(for root: BlobRoot, on machine: Machine) -> Bool {
+        tree(root).map { hasRoom(for: $0, on: machine) } ?? !machine.disk.isFull
+    }
+
+    /// Whether a connection between two machines carries anything; it needs both directions.
+    func areConnected(_ one: Machine, _ other: Machine) -> Bool {
+        !network.isCut(network.link(from: one.index, to: other.index))
+            && !network.isCut(network.link(from: other.index, to: one.index))
+    }
+}

@@ -1,0 +1,43 @@
+/// What a run counts.
+package struct Counts: Sendable {
+    /// Events of the world.
+    package var events = 0
+    /// Events that nodes took in.
+    package var nodeEvents = 0
+    /// Datagrams that were sent.
+    package var datagrams = 0
+    /// Stream frames that were sent.
+    package var frames = 0
+    /// Bytes that were sent.
+    package var bytes = 0
+    /// Requests to the lock for claims.
+    package var claimRequests = 0
+    /// Tasks that were asked for in them.
+    package var claims = 0
+    /// Claims that were granted.
+    package var grants = 0
+    /// Claims that were not granted.
+    package var denials = 0
+    /// Committed entries of the lock that were compared.
+    package var entries = 0
+    /// Acknowledgements of which the disks were counted.
+    package var acknowledgements = 0
+    /// Second copies of images that were checked against the disks.
+    package var imageCopies = 0
+    /// Nodes that have left when they were asked to.
+    package var departures = 0
+    /// Containers that were made.
+    package var creates = 0
+    /// Programs that were started.
+    package var starts = 0
+    /// Leases that ended before they were renewed.
+    package var lapses = 0
+    /// Minorities that stayed away while the rest had to go on.
+    package var minorities = 0
+    /// Daemons that stopped since another one had their key.
+    package var clonesStopped = 0
+    /// What went wrong, by kind.
+    package var incidents: [FaultKind: Int] = [:]
+    /// What happened with files, by kind.
+    package var files: [FileActivity: Int] = [:]
+}

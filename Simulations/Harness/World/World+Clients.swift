@@ -1,0 +1,155 @@
+import Cluster
+import Model
+
+/// What clients ask, and what they make of the answers.
+extension World {
+    /// Asks a node something on a client's behalf.
+    func ask(_ machine: Machine, _ request: NodeRequest, for purpose: Clients.Purpose) {
+        lastRequest += 1
+        let id = RequestID(lastRequest)
+        clients.asked(
+            id, Clients.Pending(purpose: purpose, machine: machine.index, asked: now))
+        queue.insert(
+            .tell(machine.index, life: machine.life, .request(id, request)), at: now)
+    }
+
+    func perform(_ step: ClientStep) {
+        switch step {
+        case .submit(let number):
+            clients.jobs[number].submitted = now
+            submit(number)
+        case .retry(let number): submit(number)
+        case .cancel(let number): cancel(number)
+        case .meddle(let number): meddle(number)
+        case .lookAtFiles(let number): lookAtFiles(of: number)
+        case .importImage(let number): importImage(number)
+        case .copyImage(let number, let machine): copyImage(number, on: machines[machine])
+        case .forget(let node):
+            queue.insert(.client(.forget(node)), at: now + 5_000_000_000)
+            if let machine = anyMember() { ask(machine, .forget(node), for: .forget) }
+        }
+    }
+
+    /// Any daemon that is up and a member; clients do not know which ones are cut off.
+    func anyMember() -> Machine? {
+        let up = machines.filter { $0.node?.isMember == true }
+        return up.isEmpty ? nil : up[clients.random.index(below: up.count)]
+    }
+
+    private func submit(_ number: Int) {
+        let job = clients.jobs[number]
+        guard !job.isAcknowledged else { return }
+        if checker.isCollected(job.id) {
+            // Its node was away for longer than ended tasks are kept: a repetition is another task.
+            return clients.jobs[number].isAcknowledged = true
+        }
+        if clients.retries { queue.insert(.client(.retry(number)), at: now + 3_000_000_000) }
+        guard let machine = submissionTarget(of: job) else { return }
+        clients.jobs[number].machine = machine.index
+        guard upload(for: number, to: machine) else { return }
+        ask(machine, .submit(job.spec, id: job.id, ack: job.ack), for: .submit(number))
+    }
+
+    /// Whom a submission is sent to.
+    ///
+    /// Where ended tasks are dropped after seconds, a client stays
+    /// with its node: a node that was away for longer would bring back what it had taken in.
+    private func submissionTarget(of job: Job) -> Machine? {
+        guard isCollecting, let known = job.machine else { return anyMember() }
+        return machines[known].node?.isMember == true ? machines[known] : nil
+    }
+
+    private func cancel(_ number: Int) {
+        let job = clients.jobs[number]
+        guard !job.isCancelSettled else { return }
+        queue.insert(.client(.cancel(number)), at: now + 2_500_000_000)
+        guard job.isAcknowledged, let machine = anyMember() else { return }
+        clients.jobs[number].isCancelWished = true
+        ask(machine, .cancel(job.id), for: .cancel(number))
+    }
+
+    private func meddle(_ number: Int) {
+        guard let machine = anyMember() else { return }
+        let task = clients.jobs[number].id
+        let request: NodeRequest =
+            clients.random.happens(0.7)
+            ? .readLog(task, attempt: nil, from: .at(.beginning), waitAtMost: .seconds(2))
+            : .signal(task, 2)
+        ask(machine, request, for: .meddle)
+    }
+
+    // MARK: Answers
+
+    func replied(_ request: RequestID, _ reply: NodeReply, by machine: Machine) {
+        guard let entry = clients.answered(request) else {
+            return checker.fail(
+                "\(machine.name) answered request \(request.value) twice", at: now)
+        }
+        let wait = now - entry.asked
+        // Who leaves waits for its tasks to end, and for a cut to be over.
+        if wait > answerMax(for: entry.purpose), entry.purpose != .join, entry.purpose != .leave {
+            checker.fail(
+                "\(machine.name) answered request \(request.value) (\(entry.purpose)) late, after "
+                    + "\(Trace.seconds(wait)) s", at: now)
+        }
+        checkFeatureGate(request, reply, by: machine)
+        // What somebody says of whom nobody hears is good for nothing: the client asks others, too.
+        guard !machine.isShutOut else { return }
+        switch (entry.purpose, reply) {
+        case (.submit(let number), .submitted(_, let copies)):
+            acknowledged(number, copies: copies, by: machine, asked: entry.asked)
+        case (.submit(let number), .refused(let refusal)):
+            refused(clients.jobs[number], refusal, by: machine, asked: entry.asked)
+        case (.files(let asked), _): replied(to: asked, reply, by: machine, asked: entry.asked)
+        case (.cancel(let number), .accepted):
+            clients.jobs[number].isCancelSettled = true
+            clients.jobs[number].cancelDisk = DiskIdentity(
+                machine: machine.index, incarnation: machine.incarnation)
+        case (.cancel(let number), .refused(let refusal)):
+            if refusal.code == .conflict { clients.jobs[number].isCancelSettled = true }
+        case (.nameImage(let number), .accepted): imageNamed(number, by: machine)
+        case (.copyImage(let number), .imageCopies(let copies)):
+            checkCopies(ofImage: number, copies, by: machine, asked: entry.asked)
+        case (.leave, .accepted): left(machine, asked: entry.asked)
+        case (.token(let joiner), .token(let token, _)): join(joiner, with: token, by: machine)
+        default: break
+        }
+    }
+
+    /// A valid task is refused only for a reason that passes; the client then asks again.
+    private func refused(_ job: Job, _ refusal: Refusal, by machine: Machine, asked: Int64) {
+        // A node may not have heard of an image yet.
+        if refusal.code == .notFound, job.spec.rootfs != .host { return }
+        if refusal.code == .conflict, mayRefuse(job, by: machine, asked: asked) { return }
+        guard [.conflict, .invalid, .notFound].contains(refusal.code) else { return }
+        checker.fail("task \(job.id) was refused by \(machine.name): \(refusal.message)", at: now)
+    }
+
+    /// An acknowledgement must be true: that many disks hold the task at this moment.
+    private func acknowledged(_ number: Int, copies: Int, by machine: Machine, asked: Int64) {
+        let task = clients.jobs[number].id
+        clients.jobs[number].isAcknowledged = true
+        guard !isStudy else { return }
+        let holders = disks.filter { $0.disk[.task, task.value.bytes] != nil }
+        // A disk that was lost since it was submitted may have been among them; what has ended may be
+        // gone.
+        let isChecked =
+            clients.jobs[number].submitted ?? .min > lastLoss && checker.outcome(of: task) == nil
+        if isChecked { counts.acknowledgements += 1 }
+        if isChecked, copies < 1 || holders.count < copies {
+            checker.fail(
+                "task \(task) was acknowledged by \(machine.name) with \(copies) copies, but "
+                    + "only \(holders.count) disks hold it", at: now)
+        }
+        if isChecked, let inputs = clients.jobs[number].spec.files?.inputs {
+            checkCopies(of: inputs.digest, copies, by: machine, asked: asked)
+        }
+        for holder in holders {
+            let disk = DiskIdentity(machine: holder.index, incarnation: holder.incarnation)
+            clients.jobs[number].disks.insert(disk)
+            if holder.disk[.task, task.value.bytes].map(World.holdsNewerFields) == true {
+                clients.jobs[number].newerDisks.insert(disk)
+            }
+        }
+    }
+}
