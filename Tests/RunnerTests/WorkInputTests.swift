@@ -11,7 +11,7 @@ import Testing
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(10)))
 struct WorkInputTests {
-    private static let job = #"printf '#!/bin/sh\necho sent $0 $PWD\n' >job; chmod 755 job"#
+    private static let job = #"printf '#!/bin/sh\necho sent $PWD\n' >job; chmod 755 job"#
 
     /// An image that borrows the host's `/usr`, with a program in its working directory.
     private func inImage(_ spec: TaskSpec, _ bench: RunnerBench, _ settings: String) async throws
@@ -23,7 +23,7 @@ struct WorkInputTests {
             umask 022; mkdir -p root/etc root/usr root/app; cd root
             for name in bin lib lib64; do ln -s usr/$name $name; done
             echo fox:x:4242:4343::/:/bin/sh >etc/passwd
-            printf '#!/bin/sh\necho image $0 $PWD\n' >app/server; chmod 755 app/server
+            printf '#!/bin/sh\necho image $PWD\n' >app/server; chmod 755 app/server
             tar cf ../layer .
             """#)
         let layout = try files.layout(
@@ -121,18 +121,21 @@ struct WorkInputTests {
             let image = try await inImage(base, bench, "")
             let shell = try await inImage(base, bench, #","Entrypoint":["sh"]"#)
             let rows: [(TaskSpec, String, String)] = [
-                (base, "./job", "sent ./job /work"), (base, "../x/job", "sent /work/job /work"),
-                (base, "./tmp", "sent /work/job /work"), (base, "./bin/pwd", "/"),
-                (elsewhere, "./job", "sent /work/job /tmp"),
-                (image, "./server", "image ./server /app"), (image, "./job", "sent ./job /work"),
-                (shell, "./server", "image ./server /app"), (shell, "./job", "sent ./job /work"),
+                (base, "./job", "./job: sent /work"), (base, "../x/job", "/work/job: sent /work"),
+                (base, "./tmp", "/work/job: sent /work"), (base, "./bin/pwd", "./bin/pwd: /"),
+                (elsewhere, "./job", "/work/job: sent /tmp"),
+                (image, "./server", "./server: image /app"), (image, "./job", "./job: sent /work"),
+                (shell, "./server", "./server: image /app"), (shell, "./job", "./job: sent /work"),
             ]
             for (var spec, word, expected) in rows {
                 spec.command = [word]
                 let (id, text, outputs) = try await bench.complete(spec)
-                #expect(text == expected + "\n")
+                let config = Data(Files.read(bench.paths(id).bundle + "/config.json") ?? [])
+                let document = try JSONSerialization.jsonObject(with: config) as? [String: Any]
+                let arguments = (document?["process"] as? [String: Any])?["args"] as? [String]
+                #expect("\(arguments?.last ?? ""): \(text)" == expected + "\n")
                 #expect(outputs.files == nil && outputs.failure == nil)
-                #expect(Files.exists(bench.paths(id).work.root) == expected.hasPrefix("sent"))
+                #expect(Files.exists(bench.paths(id).work.root) == expected.contains("sent"))
             }
         }
     }

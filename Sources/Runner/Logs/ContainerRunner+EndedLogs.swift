@@ -48,6 +48,8 @@ extension ContainerRunner {
         }
         for id in deleted {
             retainedLogs.forget(id)
+            // A late command may have made an entry, which would pass for a log that is yet to come.
+            if entry(id)?.isCreated == false { forget(id) }
             lock.withLock { logFollowers.forget(id) }
         }
     }

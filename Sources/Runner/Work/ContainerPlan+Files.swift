@@ -4,9 +4,7 @@ import Model
 extension ContainerPlan {
     /// The spec to run with `/work`; `nil` when the task runs without that folder.
     ///
-    /// Call it on the plan that has no `/work` yet.
-    ///
-    /// - Parameter wanted: The spec as it was submitted, without the image's defaults.
+    /// Call it on the plan that has no `/work` yet, with the spec as it was submitted.
     func specWithFiles(of wanted: TaskSpec) -> TaskSpec? {
         guard let files = wanted.files else { return nil }
         var spec = self.spec
