@@ -13,15 +13,21 @@ struct Extent: Hashable, Sendable {
 
 /// Writes extents, spelling out each blob once and referring to it by number afterwards.
 struct ExtentEncoder {
-    private var numbers: [BlobDigest: (number: UInt64, sizeBytes: Int)] = [:]
+    private typealias Known = (blob: BlobDigest, sizeBytes: Int, number: UInt64)
+
+    private var numbers: [BlobDigest: Known] = [:]
+    /// Neighbours mostly share a pack, and comparing digests is much cheaper than hashing them.
+    private var latest: Known?
     private var count: UInt64 = 0
 
     mutating func write(_ extent: Extent, to writer: inout ByteWriter) {
-        if let known = numbers[extent.blob], known.sizeBytes == extent.blobSizeBytes {
-            writer.varint(known.number)
+        if latest?.blob != extent.blob { latest = numbers[extent.blob] }
+        if let latest, latest.sizeBytes == extent.blobSizeBytes {
+            writer.varint(latest.number)
         } else {
             count += 1
-            numbers[extent.blob] = (count, extent.blobSizeBytes)
+            latest = (extent.blob, extent.blobSizeBytes, count)
+            numbers[extent.blob] = latest
             writer.varint(0)
             extent.blob.encode(into: &writer)
             writer.varint(UInt64(extent.blobSizeBytes))

@@ -37,6 +37,7 @@ private final class EntryPacker {
     private let splitter = FileSplitter()
     private let cache: StampReader?
     private let presentBlobs: Set<BlobDigest>
+    private var latestPresent: BlobDigest?
     private let isUntrusted: Bool
     private var meter: ProgressMeter
 
@@ -71,12 +72,20 @@ private final class EntryPacker {
 
     private func reuse(_ item: WalkItem, as entry: TreeEntry) throws -> Bool {
         guard let stamp = cache?.stamp(of: item.path), stamp.status == item.status,
-            stamp.isComplete, stamp.extents.allSatisfy({ presentBlobs.contains($0.blob) })
+            stamp.isComplete, stamp.extents.allSatisfy(isPresent)
         else { return false }
         try builder.add(entry, status: item.status, isReusable: true)
         for extent in stamp.extents { try builder.add(extent) }
         reusedSizeBytes += item.status.sizeBytes
         try meter.add(bytes: Int(item.status.sizeBytes))
+        return true
+    }
+
+    private func isPresent(_ extent: Extent) -> Bool {
+        guard extent.blob == latestPresent || presentBlobs.contains(extent.blob) else {
+            return false
+        }
+        latestPresent = extent.blob
         return true
     }
 

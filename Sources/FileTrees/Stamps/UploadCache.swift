@@ -23,7 +23,8 @@ package struct UploadCache: Sendable {
         var blobs: [BlobDigest] = []
         let reader = StampReader(path: path)
         while let stamp = reader.next() {
-            for extent in stamp.extents where unusedBytes.count < Self.blobCountMax {
+            for extent in stamp.extents
+            where extent.blob != blobs.last && unusedBytes.count < Self.blobCountMax {
                 let before = unusedBytes[extent.blob] ?? extent.blobSizeBytes
                 let bound = extent.blobSizeBytes * 3 / 4
                 guard before > bound else { continue }
