@@ -242,7 +242,7 @@ final class ClaimNode: @unchecked Sendable {
         case .joinRefused(let refusal): joined?.fail(refusal)
         case .joinUnreachable: joined?.fail(BenchFailure("the seed does not answer"))
         case .dropped, .cloneRefused, .refusedAsClone, .left, .amended, .shutOut, .keyRenewed,
-            .superseded, .riderCame:
+            .superseded, .riderCame, .olderJoinerRefused:
             break
         }
     }

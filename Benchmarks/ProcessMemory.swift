@@ -6,6 +6,8 @@ struct ProcessMemory {
     var residentMiB = 0.0
     /// Heap, stacks and written data (`RssAnon`): the part that each additional process costs.
     var anonymousMiB = 0.0
+    /// The most that has been resident at once (`VmHWM`).
+    var peakMiB = 0.0
 }
 
 extension ProcessMemory {
@@ -17,6 +19,8 @@ extension ProcessMemory {
             let kibibytes = lines.first { $0.first == key }?.dropFirst().first
             return (kibibytes.flatMap { Double($0) } ?? 0) / 1_024
         }
-        self.init(residentMiB: mebibytes("VmRSS:"), anonymousMiB: mebibytes("RssAnon:"))
+        self.init(
+            residentMiB: mebibytes("VmRSS:"), anonymousMiB: mebibytes("RssAnon:"),
+            peakMiB: mebibytes("VmHWM:"))
     }
 }
