@@ -99,6 +99,11 @@ final class ImageBench {
         image.parts.allSatisfy { stores[index].parts[ImageBench.digest($0)] == $0 }
     }
 
+    /// Lets the driver read from these nodes; the others play an older version.
+    func upgrade(_ upgraded: [Int]) {
+        for index in upgraded { replicas[index].blobPeers = upgraded.map(ImageBench.id) }
+    }
+
     /// Tells everybody who is in reach.
     func share() {
         for index in replicas.indices {
@@ -153,6 +158,8 @@ final class ImageBench {
                     events.append(.persisted(ticket, isDone: stores[index].failure == nil))
                 case .store(let command):
                     events.append(.store(perform(command, on: index)))
+                case .fetch(let digest, let peer):
+                    events.append(.fetched(digest, fetch(digest, from: peer, to: index)))
                 case .ready(let digest): ready[index, default: []].append(digest)
                 case .unavailable(_, let reason):
                     unavailable[index, default: []].append(reason)
@@ -163,6 +170,17 @@ final class ImageBench {
                 }
             }
         }
+    }
+
+    /// What the driver does with `BlobCommand.fetch`.
+    private func fetch(_ digest: ImageDigest, from peer: NodeID, to index: Int) -> FetchResult {
+        guard let source = replicas.firstIndex(where: { $0.node == peer }), !mute.contains(source)
+        else { return .peerFailed("it did not answer") }
+        guard stores[source].parts[digest] != nil else { return .missing }
+        for part in [digest] + (manifests[digest] ?? []) {
+            stores[index].parts[part] = stores[source].parts[part]
+        }
+        return .complete
     }
 
     private func perform(_ command: ImageStoreCommand, on index: Int) -> ImageStoreEvent {

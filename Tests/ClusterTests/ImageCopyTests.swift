@@ -82,14 +82,15 @@ import Testing
 
     @Test func `fetches for keeping leave room for one that a task needs`() throws {
         let bench = ImageBench(2)
-        let images = (0...UInt8(ImageFetch.activeMax)).map { bench.image($0, parts: [10]) }
+        let images = (0...UInt8(FetchQueue.activeMax)).map { bench.image($0, parts: [10]) }
         for (number, image) in images.enumerated() {
             _ = bench.importImage(image, as: "app\(number)", on: 1)
         }
         bench.run(for: .zero)
         bench.mute = [1]
         bench.run(for: .seconds(2))
-        let last = try #require(bench.replicas[0].waiting.last)
+        let waiting = bench.replicas[0].fetches.waiting.last
+        let last = try #require(images.first { .image($0.digest) == waiting }).digest
         bench.mute = []
         bench.need(last, on: 0)
         bench.run(for: .zero)

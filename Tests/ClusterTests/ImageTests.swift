@@ -173,6 +173,19 @@ import Testing
         #expect(bench.has(image, 2))
     }
 
+    @Test(arguments: [1, 2])
+    func `only older peers are asked for chunks, and either kind may be the source`(holder: Int) {
+        let bench = ImageBench(4)
+        bench.upgrade([0, 1, 3])
+        bench.mute = [3]
+        let image = bench.image(3, parts: [100, 5])
+        for part in image.parts { bench.stores[holder].parts[ImageBench.digest(part)] = part }
+        bench.need(image.digest, on: 0)
+        bench.run(for: .seconds(1))
+        #expect(bench.ready[0] == [image.digest] && bench.has(image, 0))
+        #expect(bench.asks.allSatisfy { $0 == 2 })
+    }
+
     @Test func `the image outlives the node that had it first`() throws {
         let bench = ImageBench(6)
         let image = bench.image(4, parts: [1_000])
@@ -205,13 +218,13 @@ import Testing
     }
 
     @Test func `what nobody has is unavailable after a bounded number of questions`() throws {
-        let bench = ImageBench(ImageFetch.sourcesMax + 8)
+        let bench = ImageBench(FetchQueue.sourcesMax + 8)
         let image = bench.image(6, parts: [10])
         bench.need(image.digest, on: 0)
         bench.run(for: .seconds(1))
         #expect(bench.unavailable[0]?.count == 1)
-        #expect(bench.asks.count == ImageFetch.sourcesMax)
-        #expect(bench.replicas[0].fetches.isEmpty)
+        #expect(bench.asks.count == FetchQueue.sourcesMax)
+        #expect(bench.replicas[0].fetches.count == 0)
     }
 
     @Test func `a store that is full ends the fetch, and says why`() throws {
@@ -267,11 +280,11 @@ import Testing
     @Test func `only so many fetches run at once, and needed ones go first`() throws {
         let bench = ImageBench(2)
         bench.mute = [1]
-        let images = (0..<UInt8(ImageFetch.activeMax + 2)).map { bench.image($0, parts: [10]) }
+        let images = (0..<UInt8(FetchQueue.activeMax + 2)).map { bench.image($0, parts: [10]) }
         for image in images { bench.need(image.digest, on: 0) }
         bench.run(for: .seconds(1))
-        #expect(bench.asks.count == ImageFetch.activeMax)
-        #expect(bench.replicas[0].waiting.count == 2)
+        #expect(bench.asks.count == FetchQueue.activeMax)
+        #expect(bench.replicas[0].fetches.waiting.count == 2)
     }
 
     @Test func `only so many readings are served at once`() {
@@ -279,7 +292,7 @@ import Testing
             node: ImageBench.id(0), restored: DurableImage(), seed: 1,
             at: Instant(nanoseconds: 0))
         var reads = 0
-        for index in 0...ImageFetch.servingMax {
+        for index in 0...ChunkTransfer.servingMax {
             let ask = ImageMessage.ask(
                 ImageReadID(UInt64(index)), ImageBench.digest([1]), offset: 0)
             let event = ImageEvent.received(ask.encoded, from: ImageBench.id(1))
@@ -287,6 +300,6 @@ import Testing
                 if case .store(.read) = $0 { reads += 1 }
             }
         }
-        #expect(reads == ImageFetch.servingMax)
+        #expect(reads == ChunkTransfer.servingMax)
     }
 }

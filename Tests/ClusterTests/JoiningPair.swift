@@ -170,6 +170,8 @@ struct JoiningPair {
             events.append((index, .container(id, isMade ? .created : .vanished("no runtime"))))
         case .container(let id, .start): events.append((index, .container(id, .started)))
         case .container(_, .signal(let signal)) where index == 0: signals.append(signal)
+        case .blobs(.storeOutputs(let id, _)):
+            events.append((index, .blobs(.outputsStored(id, AttemptOutputs()))))
         case .readLog(_, let id, _, _): logsRead.append(id)
         case .reply(JoiningPair.asked, let reply): answer = reply
         case .reply(_, .token(let text, _)): token = text

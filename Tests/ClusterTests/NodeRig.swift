@@ -18,6 +18,8 @@ struct NodeRig {
     private(set) var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
     /// Whether the disk is full.
     var refusesWrites = false
+    /// Whether the store answers `storeOutputs`, at once and with nothing.
+    var storesOutputs = true
     /// How many writes the disk takes in yet: then the power fails, and nothing answers.
     private var writesLeft: Int
     /// Writes to this space are refused, and all that are asked for before the node is told.
@@ -119,17 +121,7 @@ struct NodeRig {
     }
 
     private mutating func write(_ writes: [DurableWrite]) {
-        for write in writes {
-            switch write {
-            case .put(let space, let key, let value): disk[space, default: [:]][key] = value
-            case .delete(let space, let key): disk[space]?[key] = nil
-            case .deleteRange(let space, let from, let to):
-                disk[space] = disk[space]?.filter { key, _ in
-                    key.lexicographicallyPrecedes(from)
-                        || to.map { !key.lexicographicallyPrecedes($0) } ?? false
-                }
-            }
-        }
+        for write in writes { write.apply(to: &disk) }
     }
 
     /// The disk takes in what it was awaited for.
@@ -195,6 +187,8 @@ struct NodeRig {
                 write(writes)
                 events.append(.persisted(ticket))
             case .container(let id, let command): commands.append((id, command))
+            case .blobs(.storeOutputs(let id, _)) where storesOutputs:
+                events.append(.blobs(.outputsStored(id, AttemptOutputs())))
             case .measure(let id, _): measured.append(id)
             case .armGuard(let until): guardDeadline = until
             case .call(let id, let container, let key, let command):
@@ -257,6 +251,19 @@ struct NodeRig {
 }
 
 extension DurableWrite {
+    /// Carries out the write on a disk in memory.
+    func apply(to disk: inout [DurableSpace: [[UInt8]: [UInt8]]]) {
+        switch self {
+        case .put(let space, let key, let value): disk[space, default: [:]][key] = value
+        case .delete(let space, let key): disk[space]?[key] = nil
+        case .deleteRange(let space, let from, let to):
+            disk[space] = disk[space]?.filter { key, _ in
+                key.lexicographicallyPrecedes(from)
+                    || to.map { !key.lexicographicallyPrecedes($0) } ?? false
+            }
+        }
+    }
+
     /// Where it writes.
     fileprivate var space: DurableSpace {
         switch self {

@@ -1,0 +1,156 @@
+import Gossip
+import Model
+import Testing
+
+@testable import Cluster
+
+/// Submitting a task with files, and getting its inputs to the node that runs it.
+@Suite(.timeLimit(.minutes(2))) struct TaskInputTests {
+    private let inputs = FileCluster.tree(1)
+    private let task = FileCluster.task(1)
+
+    private func submission(on node: Int? = nil, ack: UInt32 = 2) -> NodeRequest {
+        .submit(FileCluster.spec(inputs: inputs, on: node), id: task, ack: .copies(ack))
+    }
+
+    @Test(arguments: [nil, NodeMutation.acknowledgesBeforeCopy])
+    func `inputs are on as many disks as the acknowledgement says`(mutation: NodeMutation?) throws {
+        let cluster = try FileCluster(3, mutation: mutation)
+        #expect(cluster.reply(0, submission())?.refusal?.message.contains("upload") == true)
+        cluster.put(inputs, on: 0)
+        let begin = cluster.now
+        #expect(cluster.reply(0, submission(on: 0))?.copies ?? 0 >= 2)
+        #expect(cluster.now - begin < .milliseconds(100))
+        #expect(cluster.holders(of: inputs).count == (mutation == nil ? 2 : 1))
+        // A repeat needs no upload.
+        let other = try #require((1...2).first { !cluster.holders(of: inputs).contains($0) })
+        #expect(
+            cluster.reply(other, submission(on: 0))?.copies == cluster.holders(of: inputs).count)
+    }
+
+    @Test func `a task enters the table after the wait, which reports the smaller count`() throws {
+        let cluster = try FileCluster(2)
+        cluster[1].stallsFetches = true
+        cluster.put(inputs, on: 0)
+        let request = cluster.ask(0, submission())
+        // Progress prolongs the wait.
+        for second in 1...8 {
+            cluster.tell(1, .blobs(.progress(.tree(inputs.digest), receivedBytes: UInt64(second))))
+            cluster.run(for: .seconds(1))
+        }
+        #expect(
+            try cluster.node(0) { $0.task(task) == nil && $0.copiedBytes(of: inputs.digest) == 8 })
+        cluster.run(for: FileCluster.timing.copyStall)
+        #expect(cluster.replies[request]?.copies == 1)
+    }
+
+    @Test(arguments: ["full", "stalled", "stopped"])
+    func `another peer takes the copy when the first one fails`(fault: String) throws {
+        let cluster = try FileCluster(3)
+        let ids = try (0..<3).map { try cluster.node($0) { $0.id } }
+        let first = Rendezvous.ranked(Array(ids[1...]), for: inputs.digest)[0] == ids[1] ? 1 : 2
+        if fault == "full" { cluster[first].storeFailure = "no space" }
+        if fault == "stalled" { cluster[first].stallsFetches = true }
+        if fault == "stopped" { cluster.stop(first) }
+        cluster.put(inputs, on: 0)
+        #expect(cluster.reply(0, .copyTree(inputs.digest, ack: .copies(2)))?.copies == 2)
+        #expect(cluster.holders(of: inputs) == [0, 3 - first])
+    }
+
+    @Test func `files are refused until an older member is forgotten, also after a restart`() throws
+    {
+        let cluster = try FileCluster(4, older: [3])
+        cluster.put(inputs, on: 0)
+        let refusal = try #require(cluster.reply(0, submission())?.refusal)
+        #expect(refusal.code == .conflict && refusal.message.contains("version: node3;"))
+        // No log is stored meanwhile, and the older node hears nothing new.
+        let plain = try cluster.launch(TaskSpec(command: ["true"]), as: FileCluster.task(2))
+        cluster.tell(plain.node, .container(plain.id, .exited(ExitStatus(code: 0))))
+        _ = cluster.reply(1, .locateTree(FileCluster.tree(9).digest))
+        #expect(cluster[plain.node].blobCommands.isEmpty && cluster[3].blobMessageCount == 0)
+        let older = try cluster.node(3) { $0.id }
+        cluster.stop(3)
+        cluster.run(for: .seconds(20))
+        #expect(try cluster.node(0) { $0.filesRefusal } != nil)
+        #expect(cluster.reply(1, .forget(older))?.refusal == nil)
+        cluster.run(for: .seconds(1))
+        try cluster.start(0)
+        #expect(try cluster.node(0) { $0.filesRefusal } == nil)
+        try cluster.start(3)
+        cluster.run(for: .seconds(10))
+        #expect(try cluster.node(0) { $0.filesRefusal } != nil)
+    }
+
+    @Test func `an older node can't join while the table has a task with files`() throws {
+        let cluster = try FileCluster(1)
+        _ = try cluster.launch(FileCluster.spec(), as: task)
+        #expect(try cluster.add(.initial)?.refusal != nil)
+        #expect(cluster[0].warnings.contains { $0.contains("node1 may not join") })
+        #expect(try cluster.add()?.refusal == nil)
+        #expect(try cluster.node(0) { $0.aliveCount } == 2)
+    }
+
+    @Test func `labels that filled the metadata leave room for the feature level`() throws {
+        var configuration = NodeConfiguration(
+            name: "one", advertise: PeerAddress(ip: [127, 0, 0, 1], port: 1), capacity: .zero)
+        configuration.features = .initial
+        configuration.labels = [String(repeating: "a", count: 250), "b="]
+        var before = configuration.metadata
+        while before.isWithinBounds {
+            configuration.labels = before.labels
+            before.labels[1] += "b"
+        }
+        configuration.features = .current
+        #expect(
+            configuration.metadata.isWithinBounds && configuration.metadata.features == .current)
+    }
+
+    @Test func `a task waits for a holder that reboots, and says why`() throws {
+        let cluster = try FileCluster(3)
+        cluster.put(inputs, on: 2)
+        cluster[0].stallsFetches = true
+        _ = cluster.reply(2, submission(on: 0, ack: 1))
+        cluster.run(for: .seconds(1))
+        cluster.stop(2)
+        cluster[0].stallsFetches = false
+        cluster.tell(0, .blobs(.fetched(.tree(inputs.digest), .peerFailed("connection reset"))))
+        cluster.run(for: .seconds(12))
+        #expect(
+            try cluster.status(task, at: 1).attempts.first?.reason.contains("input files") == true)
+        let why = try cluster.node(1) { $0.why(task, at: cluster.now) }
+        #expect(why.contains { $0.reason.contains("could not fetch the task's input files") })
+        try cluster.start(2)
+        cluster.run(for: .seconds(30)) { !cluster.starts.isEmpty }
+        #expect(cluster.starts.map(\.node) == [0] && cluster.holders(of: inputs).contains(0))
+    }
+
+    @Test(arguments: [nil, "no space left"])
+    func `a task fails when its inputs can't be fetched for too long`(failure: String?) throws {
+        let cluster = try FileCluster(2)
+        cluster.put(inputs, on: 0)
+        cluster[1].storeFailure = failure
+        if failure == nil { cluster[0].trees = [] }
+        var spec = FileCluster.spec(inputs: inputs, on: 1)
+        spec.restart = .always
+        _ = cluster.reply(0, .submit(spec, id: task, ack: .copies(1)))
+        cluster.run(for: FileCluster.timing.inputsWait)
+        #expect(try !cluster.status(task, at: 0).state.isTerminal)
+        cluster.run(for: .seconds(10))
+        let status = try cluster.status(task, at: 0)
+        #expect(status.state == .failed && !status.isUnconfirmed && cluster.starts.isEmpty)
+        #expect(status.reason.contains(failure ?? FetchQueue.noHolder))
+    }
+
+    @Test func `a container waits for both its image and its inputs`() throws {
+        var waits = CreationWaits()
+        let (image, id) = (ImageBench.digest([7]), ContainerID(task: task, token: .zero))
+        var spec = FileCluster.spec(inputs: inputs)
+        spec.rootfs = .image(try #require(ImageName("app")), image)
+        #expect(waits.add(id, for: spec).count == 2)
+        #expect(waits.arrived(.tree(inputs.digest)).isEmpty)
+        #expect(waits.arrived(.image(image)) == [id])
+        _ = waits.add(id, for: spec)
+        #expect(waits.failed(.image(image)) == [id])
+        #expect(waits.arrived(.tree(inputs.digest)).isEmpty)
+    }
+}
