@@ -84,7 +84,7 @@ import Testing
         #expect(made != nil)
     }
 
-    @Test(arguments: [(60 as UInt64, false), (61, true)])
+    @Test(arguments: [(120 as UInt64, false), (121, true)])
     func `a task that asks for what a node does not know is left to others`(
         row: (tag: UInt64, runs: Bool)
     ) throws {

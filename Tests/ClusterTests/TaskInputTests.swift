@@ -141,6 +141,18 @@ import Testing
         #expect(status.reason.contains(failure ?? FetchQueue.noHolder))
     }
 
+    @Test func `large inputs get more time to be unpacked, and a cancel interrupts that`() throws {
+        var rig = try NodeRig()
+        let large = FileTree(digest: inputs.digest, sizeBytes: 400 << 20, entryCount: 10_000)
+        rig.step(.blobs(.stored(StoredTree(digest: large.digest, diskBytes: 1, serial: 1))))
+        let created = rig.submit(FileCluster.spec(inputs: large), id: task)
+        let id = try #require(created)
+        rig.run(for: ContainerSupervisor.creationTimeMax + .seconds(190))
+        #expect(rig.node.task(task)?.attempts.map(\.phase) == [.claimed])
+        _ = rig.ask(.cancel(task))
+        #expect(rig.wasTold(id, .kill))
+    }
+
     @Test func `a container waits for both its image and its inputs`() throws {
         var waits = CreationWaits()
         let (image, id) = (ImageBench.digest([7]), ContainerID(task: task, token: .zero))

@@ -48,7 +48,7 @@ struct AttemptEndings: Sendable {
             spec.files != nil || context.storesLogs
         else { return report(allocation, exit, reason: failure ?? "", reported, context) }
         var allocation = allocation
-        allocation.ended = allocation.ended ?? context.wallTime
+        allocation.ended = min(allocation.ended ?? context.wallTime, context.wallTime)
         steps[id] = .storing(allocation, exit)
         // A task that is handed back starts over elsewhere, and must not wait for its files.
         let files = allocation.endCause == .handedBack ? nil : spec.files
@@ -130,6 +130,8 @@ struct AttemptEndings: Sendable {
         let removal: Action =
             switch allocation.endCause {
             case .timedOut where exit.code != 0, nil: .supervisor(.removeOnceStored(id))
+            // Until the row is on disk, only the container leads a restarted daemon to the outputs.
+            case _ where !outputs.trees.isEmpty: .supervisor(.removeOnceStored(id))
             // If the cause could not be recorded, a restarted daemon would take the container's
             // exit for the program's own, or for a success.
             case .forfeited, .handedBack, .canceled, .timedOut: .container(id, .remove)
@@ -172,13 +174,6 @@ extension AttemptRow {
         var row = self
         row.phase = .running
         row.exit = exit
-        // Of two rows in one phase the larger encoding wins, and that starts with the low bits of its
-        // length. Empty fields after the reason change the length and nothing else.
-        for _ in 0...128 {
-            var joined = self
-            if joined.join(row) { return row }
-            row.reason += "\0"
-        }
-        return nil
+        return row
     }
 }

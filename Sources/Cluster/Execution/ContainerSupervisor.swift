@@ -200,7 +200,7 @@ struct ContainerSupervisor: Sendable {
         guard let spec = allocations[id]?.spec else { return [] }
         allocations[id]?.isCreateRequested = true
         return [
-            .timer(.supervisor(.creationOverdue(id)), due: now + Self.creationTimeMax),
+            .timer(.supervisor(.creationOverdue(id)), due: now + spec.creationTimeMax),
             .container(id, .create(spec)),
         ]
     }
@@ -344,7 +344,7 @@ struct ContainerSupervisor: Sendable {
         var actions = allocation.spec.files == nil ? [] : kill(id, because: .forfeited)
         var reason = AttemptReason.endedDuringCreation
         if allocation.endCause == nil {
-            reason = AttemptReason.creationTimedOut(after: Self.creationTimeMax)
+            reason = AttemptReason.creationTimedOut(after: allocation.spec.creationTimeMax)
             actions.append(.notice(.warning, "task \(id.task): \(reason)"))
         }
         // The task's own image or volume may be the cause, so other tasks go on.

@@ -54,3 +54,13 @@ struct CreationWaits: Sendable {
         lacking[id, default: []].append(root)
     }
 }
+
+extension TaskSpec {
+    /// How long creating the task's container may take.
+    ///
+    /// Its inputs add the time that a slow disk needs: 4 MiB or 100 entries a second, up to a day.
+    var creationTimeMax: Duration {
+        let seconds = files?.inputs.map { $0.sizeBytes >> 22 + $0.entryCount / 100 } ?? 0
+        return ContainerSupervisor.creationTimeMax + .seconds(min(seconds, 86_400))
+    }
+}

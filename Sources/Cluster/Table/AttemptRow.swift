@@ -141,10 +141,14 @@ package struct AttemptRow: Hashable, Sendable {
 
 extension AttemptRow: Lattice {
     /// The row of the later phase; between two of one phase, the one whose bytes are larger.
+    ///
+    /// Before the attempt has ended, a row with an exit outranks one without: see `isStoringOutputs`.
     @discardableResult
     package mutating func join(_ other: AttemptRow) -> Bool {
         guard self != other else { return false }
-        if other.phase == phase {
+        if other.phase == phase, !phase.isTerminal, (exit == nil) != (other.exit == nil) {
+            guard exit == nil else { return false }
+        } else if other.phase == phase {
             guard encoded.lexicographicallyPrecedes(other.encoded) else { return false }
         } else if other.phase < phase {
             return false
