@@ -100,7 +100,7 @@ package final class BlobStore: @unchecked Sendable {
         }
     }
 
-    /// Removes the blobs that wait for a commit; for the store of a stopped daemon. Blocks.
+    /// Removes the blobs that wait for a commit from the store of a stopped daemon; blocks.
     package func removeLeftovers() { Files.remove(trees.staged.path) }
 
     // MARK: Uploads

@@ -85,6 +85,8 @@ final class BlobSweeper: @unchecked Sendable {
         queue.add { [self] in
             lock.withLock { isRecountPending = false }
             recount()
+            // Damage may have changed or removed files without the store's knowledge.
+            blobs.measure()
             reportUsage()
         }
     }

@@ -20,8 +20,8 @@ final class TreeBlobs: @unchecked Sendable {
     private var unverified: Set<BlobDigest> = []
     private var durableBytes: UInt64 = 0
     private var stagedBytes: UInt64 = 0
-    /// The blobs that became durable before `measure` ended, and are counted already.
-    private var countedEarly: Set<BlobDigest>? = []
+    /// The disk space of the blobs that became durable while `measure` runs; `nil` when it does not.
+    private var addedMeanwhile: [BlobDigest: UInt64]?
     private let leasesMax: Int
 
     init(directory: String, leasesMax: Int) {
@@ -47,15 +47,18 @@ final class TreeBlobs: @unchecked Sendable {
         }
     }
 
-    /// Adds up the durable blobs, once; writers may go on meanwhile.
+    /// Adds up the durable blobs anew; writers may go on meanwhile, but the sweep may not.
     func measure() {
-        try? durable.forEachBlob { digest in
-            lock.withLock {
-                guard countedEarly?.contains(digest) == false else { return }
-                durableBytes += durable.diskBytes(of: digest) ?? 0
-            }
+        lock.withLock { addedMeanwhile = [:] }
+        var foundBytes: UInt64 = 0
+        let isComplete: Void? = try? durable.forEachBlob { digest in
+            guard lock.withLock({ addedMeanwhile?[digest] == nil }) else { return }
+            foundBytes += durable.diskBytes(of: digest) ?? 0
         }
-        lock.withLock { countedEarly = nil }
+        lock.withLock {
+            let added = addedMeanwhile.take() ?? [:]
+            if isComplete != nil { durableBytes = added.values.reduce(foundBytes, +) }
+        }
     }
 
     // MARK: Protection
@@ -163,7 +166,7 @@ final class TreeBlobs: @unchecked Sendable {
         let diskBytes = durable.diskBytes(of: digest) ?? 0
         stagedBytes -= min(stagedBytes, diskBytes)
         durableBytes += diskBytes
-        countedEarly?.insert(digest)
+        addedMeanwhile?[digest] = diskBytes
     }
 
     // MARK: Removal

@@ -1,0 +1,201 @@
+import Cluster
+import FileTrees
+import Foundation
+import Gossip
+import Logging
+import Model
+import NIOCore
+import NIOPosix
+import Runner
+import Synchronization
+import Testing
+
+@testable import Daemon
+@testable import NodeIO
+
+/// A blob service with a real store and a transport on loopback, without a core.
+final class BlobNode: Sendable {
+    /// What the transport and the service have told.
+    struct Heard {
+        var events: [BlobEvent] = []
+        var refusals: [StreamRefusal] = []
+        var endedStreams = 0
+        /// The keys that this node takes for strangers.
+        var strangers: Set<NodeID> = []
+    }
+
+    final class Shared: Sendable {
+        let heard = Mutex(Heard())
+    }
+
+    let id: NodeID
+    let folder = FileManager.default.temporaryDirectory.path + "/magpie-blobs-\(UUID())"
+    let transport: Transport
+    let loop = MultiThreadedEventLoopGroup.singleton.next()
+    let images: ImageService
+    let service: BlobService
+    let shared = Shared()
+
+    var store: BlobStore { service.store }
+    var peer: BlobPeer { BlobPeer(node: id, address: transport.address) }
+    var connectionCount: Int? { transport.blobs?.server.count }
+    var heard: Heard { shared.heard.withLock { $0 } }
+
+    /// Runs `body` with some nodes, and closes them.
+    static func run(
+        count: Int = 2, limits: BlobLimits = BlobLimits(),
+        streamLimits: StreamLimits = StreamLimits(), budgetBytes: UInt64? = nil,
+        _ body: ([BlobNode]) async throws -> Void
+    ) async throws {
+        var nodes: [BlobNode] = []
+        var failure: (any Error)?
+        do {
+            for _ in 1...count {
+                nodes.append(try await BlobNode(limits, streamLimits, budgetBytes))
+            }
+            try await body(nodes)
+        } catch {
+            failure = error
+        }
+        for node in nodes {
+            await node.transport.close()
+            try? FileManager.default.removeItem(atPath: node.folder)
+        }
+        if let failure { throw failure }
+    }
+
+    private init(_ limits: BlobLimits, _ streamLimits: StreamLimits, _ budgetBytes: UInt64?)
+        async throws
+    {
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        let seed = StreamPeer.randomSeed()
+        id = NodeKey(seed: seed).id
+        transport = Transport(
+            loop: loop, identity: try StreamIdentity(seed: seed), limits: streamLimits)
+        let store = BlobStore(dataDirectory: folder, budgetBytes: budgetBytes)
+        images = ImageService(store: try ImageStore(directory: "\(folder)/images", blobs: store))
+        service = BlobService(
+            images: images, runner: nil, transport: transport, limits: limits,
+            logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
+        let shared = shared
+        let hooks = TransportHooks(
+            receive: { _, _, _ in },
+            standing: { key in
+                shared.heard.withLock { $0.strangers.contains(key) }
+                    ? .stranger(key, frameSizeBytesMax: 0) : .member(key)
+            },
+            refused: { refusal in shared.heard.withLock { $0.refusals.append(refusal) } },
+            ended: { _ in shared.heard.withLock { $0.endedStreams += 1 } })
+        try await transport.open(PeerAddress(ip: StreamPeer.ipv4, port: 0), hooks: hooks)
+    }
+
+    /// Takes the service's events as a driver does.
+    @Sendable func report(_ event: NodeEvent) {
+        if case .blobs(let event) = event { shared.heard.withLock { $0.events.append(event) } }
+    }
+
+    func evict(_ node: BlobNode) { shared.heard.withLock { _ = $0.strangers.insert(node.id) } }
+
+    func fetch(_ root: BlobRoot, from other: BlobPeer) async -> FetchResult {
+        await service.fetch(root, from: other) { _ in }
+    }
+
+    /// Stores a tree of files with random content; returns it with its data blobs, in order.
+    func storeTree(fileCount: Int = 1, sizeBytes: Int = 1_000) async throws -> (
+        root: BlobDigest, data: [BlobDigest]
+    ) {
+        let source = "\(folder)/source-\(UUID())"
+        try FileManager.default.createDirectory(atPath: source, withIntermediateDirectories: true)
+        for index in 0..<fileCount {
+            try Data(BlobNode.random(sizeBytes)).write(to: URL(filePath: "\(source)/\(index)"))
+        }
+        let writer = store.writer(for: .outputs)
+        let tree = try TreePacker.pack([PackSource(path: source)], into: writer).tree
+        try await store.commit(tree, of: writer)
+        let reader = try store.reader(of: tree.digest)
+        var data: [BlobDigest] = []
+        try TreeManifest(root: tree.digest, from: reader).forEachDataBlob(from: reader) {
+            if !data.contains($0) { data.append($0) }
+        }
+        return (tree.digest, data)
+    }
+
+    /// Stores an image with these layers.
+    func storeImage(layers: [[UInt8]]) async throws -> ImageDigest {
+        func describe(_ bytes: [UInt8], _ type: String) -> String {
+            #"{"mediaType":"application/vnd.oci.image.\#(type)","#
+                + #""digest":"\#(ImageDigest(of: bytes))","size":\#(bytes.count)}"#
+        }
+        let configuration = Array("{}".utf8)
+        let described = layers.map { describe($0, "layer.v1.tar") }.joined(separator: ",")
+        let manifest = Array(
+            (#"{"schemaVersion":2,"config":\#(describe(configuration, "config.v1+json")),"#
+                + #""layers":[\#(described)]}"#).utf8)
+        let image = ImageDigest(of: manifest)
+        try await images.store.receive(manifest: manifest, of: image)
+        for bytes in [configuration] + layers {
+            try await images.withWriter(for: ImageDigest(of: bytes), of: image) {
+                try await $0.append(bytes)
+                try await $0.finish()
+            }
+        }
+        return image
+    }
+
+    static func random(_ count: Int) throws -> [UInt8] {
+        let file = try #require(FileHandle(forReadingAtPath: "/dev/urandom"))
+        return Array(try #require(try file.read(upToCount: count)))
+    }
+
+    /// Waits until a condition holds; the suite's time limit ends the wait.
+    static func wait(until condition: () async throws -> Bool) async throws {
+        while try await !condition() { try await Task.sleep(for: .milliseconds(10)) }
+    }
+}
+
+/// A member that serves another node's blobs, and stalls after some bytes.
+final class StallingPeer: BlobProvider {
+    private let provider: StoreProvider
+    private let remainingBytes: Mutex<Int>
+    private let isReleased = Atomic(false)
+
+    private init(_ node: BlobNode, sizeBytes: Int) {
+        provider = StoreProvider(images: node.images.store, traffic: BlobTraffic())
+        remainingBytes = Mutex(sizeBytes)
+    }
+
+    /// Runs `body` while such a member listens.
+    static func run(
+        serving node: BlobNode, sizeBytes: Int, _ body: (BlobPeer) async throws -> Void
+    ) async throws {
+        let identity = try StreamIdentity(seed: StreamPeer.randomSeed())
+        let transport = Transport(loop: node.loop, identity: identity)
+        let provider = StallingPeer(node, sizeBytes: sizeBytes)
+        defer { provider.isReleased.store(true, ordering: .relaxed) }
+        _ = transport.serveBlobs(from: provider)
+        try await transport.open(
+            PeerAddress(ip: StreamPeer.ipv4, port: 0),
+            hooks: TransportHooks(
+                receive: { _, _, _ in }, standing: { .member($0) }, refused: { _ in }))
+        do {
+            try await body(BlobPeer(node: identity.id, address: transport.address))
+        } catch {
+            Issue.record(error)
+        }
+        await transport.close()
+    }
+
+    func open(_ request: BlobRequest) async throws -> BlobContent? {
+        guard let content = try await provider.open(request) else { return nil }
+        return BlobContent(sizeBytes: content.sizeBytes) { [self] offset, count in
+            let hasStalled = remainingBytes.withLock { remaining in
+                remaining -= count
+                return remaining < 0
+            }
+            try await BlobNode.wait { !hasStalled || isReleased.load(ordering: .relaxed) }
+            return try await content.read(offset, count)
+        }
+    }
+
+    func verify(_ request: BlobRequest) async {}
+}
