@@ -104,6 +104,17 @@ final class BlobNode: Sendable {
     func storeTree(fileCount: Int = 1, sizeBytes: Int = 1_000) async throws -> (
         root: BlobDigest, data: [BlobDigest]
     ) {
+        // Packing blocks, and other tests need the cooperative threads.
+        try await withCheckedThrowingContinuation { continuation in
+            Thread.detachNewThread { [self] in
+                continuation.resume(with: Result { try packTree(fileCount, sizeBytes) })
+            }
+        }
+    }
+
+    private func packTree(
+        _ fileCount: Int, _ sizeBytes: Int
+    ) throws -> (root: BlobDigest, data: [BlobDigest]) {
         let source = "\(folder)/source-\(UUID())"
         try FileManager.default.createDirectory(atPath: source, withIntermediateDirectories: true)
         for index in 0..<fileCount {
@@ -111,7 +122,7 @@ final class BlobNode: Sendable {
         }
         let writer = store.writer(for: .outputs)
         let tree = try TreePacker.pack([PackSource(path: source)], into: writer).tree
-        try await store.commit(tree, of: writer)
+        try writer.commit(tree)
         let reader = try store.reader(of: tree.digest)
         var data: [BlobDigest] = []
         try TreeManifest(root: tree.digest, from: reader).forEachDataBlob(from: reader) {

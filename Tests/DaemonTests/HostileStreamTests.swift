@@ -184,6 +184,8 @@ struct HostileStreamTests {
     @Test func `one handshake more than may be under way displaces the oldest`() async throws {
         var limits = StreamLimits()
         limits.handshakesOfOneMax = 3
+        // On a busy machine the first one must not time out before the last one begins.
+        limits.handshakeTime = .minutes(10)
         try await withPeer(limits) { peer in
             var silent: [RawConnection] = []
             for number in 1...3 {
