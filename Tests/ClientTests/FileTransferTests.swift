@@ -144,6 +144,24 @@ import Testing
         }
     }
 
+    @Test func `cp rescues files that could not be stored`() async throws {
+        let tree = try ScratchFolder(["a"]).packed().tree
+        var task = Self.task()
+        task.outputs = OutputsView(error: "disk full")
+        try await FakeNode.run { _, number in
+            number == 0
+                ? .whole(200, try FakeNode.text(TreeView(tree)))
+                : try FakeNode.refusal(404, "not_found")
+        } _: { _, connection in
+            let found = try await TaskTree.find(of: task, path: "a", connection)
+            #expect(found.digest == tree.digest)
+            let failure = await #expect(throws: ClientFailure.self) {
+                try await TaskTree.find(of: task, path: "b", connection)
+            }
+            #expect(failure?.message.contains("disk full") == true)
+        }
+    }
+
     @Test func `cp reads the outputs of a task that ends during the snapshot`() async throws {
         let tree = try ScratchFolder(["a"]).packed().tree
         var running = Self.task(Self.lateID, "running")

@@ -32,6 +32,18 @@ struct TaskTree: Sendable {
                 guard mayBeEnding, ContinuousClock.now - begin < endingMax else { throw error }
             }
         }
+        if let cause = task.outputs?.error {
+            // The node keeps such a task's folder for a while.
+            do {
+                return try await snapshot(of: task, path: path, connection)
+            } catch let error as ServerError {
+                let detail =
+                    error.message == cause ? "" : "; reading them failed too: \(error.message)"
+                throw ClientFailure(
+                    "task \(task.id) could not store its files: \(cause)\(detail); a single file "
+                        + "or folder may still be copied: client cp \(task.id):PATH .")
+            }
+        }
         if let problem = problem(of: task) { throw ClientFailure("task \(task.id) \(problem)") }
         guard let files = task.outputs?.files else { throw absence(of: path, in: task) }
         return TaskTree(digest: try files.tree().digest, task: task)
@@ -46,7 +58,6 @@ struct TaskTree: Sendable {
         if !task.isTerminal {
             return "has not started, so it has no files yet; see: client why \(task.id)"
         }
-        if let error = task.outputs?.error { return "could not store its files: \(error)" }
         if task.outputs?.lost == true {
             return "has lost its files: no reachable node has them; try again when the node "
                 + "that ran it is back, or run the task again"

@@ -10,7 +10,7 @@ enum UploadSource {
     /// - Throws: `InvalidInput` if `SRC` cannot be sent or `DEST` is outside `/work`.
     static func parse(_ word: String, in folder: String) throws -> PackSource {
         func invalid(_ cause: String) -> InvalidInput {
-            InvalidInput("--upload \(word.isEmpty ? "''" : word): \(cause)")
+            InvalidInput("run: --upload \(word.isEmpty ? "''" : word): \(cause)")
         }
         let (source, destination) = split(word, in: folder)
         guard let type = source.type, access(source.path, R_OK) == 0 else {
