@@ -86,12 +86,14 @@ extension APIServer {
         let digest = try APIServer.digest(inPath: id)
         let tree = try APIServer.digest(request.uri.queryParameters.get("tree") ?? "", in: "tree")
         return try await blobBodies.response(on: connection) {
-            do throws(BlobError) {
-                return try await driver.blobs.store.get(digest, of: tree)
-            } catch {
-                // A tree that is still here is whole, so no other node has more of it.
-                if await driver.blobs.store.has(tree: tree), error.code != .corrupt {
-                    throw Refusal(APIServer.code(ofBlobError: error), error.description)
+            if await driver.blobs.store.has(tree: tree) {
+                do throws(BlobError) {
+                    return try await driver.blobs.store.get(digest, of: tree)
+                } catch {
+                    // A tree that is still here is whole, so no other node has more of it.
+                    if await driver.blobs.store.has(tree: tree), error.code != .corrupt {
+                        throw Refusal(APIServer.code(ofBlobError: error), error.description)
+                    }
                 }
             }
             return try await relay.blob(digest, of: tree)
