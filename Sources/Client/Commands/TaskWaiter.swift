@@ -23,7 +23,7 @@ struct TaskWaiter {
     init(of tasks: [TaskView], _ connection: Connection) {
         self.connection = connection
         open = tasks
-        for task in tasks { note(task) }
+        for task in tasks { note(task, hasWaited: false) }
     }
 
     /// Waits until a task has ended, and notes what becomes of the others meanwhile.
@@ -62,14 +62,17 @@ struct TaskWaiter {
             note(
                 try await connection.ask(
                     .GET, "\(APIPaths.task(id))?wait=\(seconds)", as: TaskView.self,
-                    timeout: .seconds(Int64(seconds) + 30)))
+                    timeout: .seconds(Int64(seconds) + 30)),
+                hasWaited: seconds > 0)
         } catch let error as ServerError where error.code == "not_found" {
             close(id, .failure(error))
         }
     }
 
-    private mutating func note(_ task: TaskView) {
-        if task.isTerminal { close(task.id, .success(task)) }
+    private mutating func note(_ task: TaskView, hasWaited: Bool) {
+        // A request that waits also waits, within limits, for the copy of the outputs.
+        let isCopying = task.unconfirmed && task.outputs != nil && !hasWaited
+        if task.isTerminal, !isCopying { close(task.id, .success(task)) }
     }
 
     private mutating func close(_ id: String, _ end: Result<TaskView, ServerError>) {
