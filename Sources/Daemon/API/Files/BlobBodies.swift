@@ -14,7 +14,7 @@ final class BlobBodies: Sendable {
 
     /// How many blobs, of up to 4 MiB, are in memory for each direction.
     static let slotCount = 8
-    /// How many uploads wait for a slot; the HTTP server buffers up to 1 MiB for each.
+    /// How many uploads wait for a slot; each has a read or two in memory.
     static let uploadsWaitingMax = 48
     /// How many downloads wait for a slot.
     static let downloadsWaitingMax = 1_024
@@ -42,7 +42,7 @@ final class BlobBodies: Sendable {
     ) async throws {
         let sizeBytes = request.headers[.contentLength].flatMap { Int($0) } ?? 0
         guard sizeBytes <= TreeLimits.blobSizeBytesMax else { throw Self.tooLarge }
-        let slot = try await uploads.take()
+        let slot = try await uploadSlot(for: connection)
         defer { withExtendedLifetime(slot) {} }
         try await store(try await read(request.body, expecting: sizeBytes, on: connection))
     }
@@ -70,16 +70,27 @@ final class BlobBodies: Sendable {
             status: .ok, headers: [.contentType: "application/octet-stream"], body: body)
     }
 
+    /// Waits for a slot, and leaves the body in the kernel's buffers meanwhile.
+    private func uploadSlot(
+        for connection: (any NIOCore.Channel)?
+    ) async throws -> TransferSlots.Slot {
+        // A connection keeps one buffer for each read of a round, also while it is idle.
+        connection?.set(.maxMessagesPerRead, value: 1)
+        connection?.set(.autoRead, value: false)
+        defer { connection?.set(.autoRead, value: true) }
+        return try await uploads.take()
+    }
+
     private func read(
         _ body: RequestBody, expecting sizeBytes: Int, on connection: (any NIOCore.Channel)?
     ) async throws -> [UInt8] {
         let watchdog = StallWatchdog(closing: connection, after: stallMax)
         defer { watchdog.stop() }
         // Large reads only with a slot: the server buffers a fixed number of reads for each connection.
-        _ = connection?.setOption(
+        connection?.set(
             .recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.pieceSizeBytes))
         defer {
-            _ = connection?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator())
+            connection?.set(.recvAllocator, value: AdaptiveRecvByteBufferAllocator())
         }
         var bytes: [UInt8] = []
         bytes.reserveCapacity(sizeBytes)
@@ -100,6 +111,13 @@ final class BlobBodies: Sendable {
             message:
                 "the blob is larger than \(TreeLimits.blobSizeBytesMax) bytes; split large files "
                 + "into several blobs")
+    }
+}
+
+extension NIOCore.Channel {
+    /// Sets an option without waiting; options are applied in order, and not at all once it is closed.
+    fileprivate func set<Option: ChannelOption>(_ option: Option, value: Option.Value) {
+        _ = setOption(option, value: value)
     }
 }
 
