@@ -435,7 +435,8 @@ import Testing
             let object = try JSONSerialization.jsonObject(with: data) as? [String: Any]
             return Set(try #require(object).keys)
         }
-        let task = TaskView(id: "i", state: "queued", command: ["a"], submitted: "t")
+        var task = TaskView(id: "i", state: "queued", command: ["a"], submitted: "t")
+        task.outputs = OutputsView()
         #expect(try keys(task) == schema("Task"))
         let attempt = AttemptView(
             attempt: 1, token: "t", node: "n", state: "lost", exitCode: nil, claimed: nil,

@@ -41,6 +41,7 @@ struct TestAPI: Sendable {
     /// With TLS each request needs a token.
     static func run(
         isSecure: Bool = false, profile: TimingProfile = .local,
+        blobBodies: BlobBodies = BlobBodies(),
         _ body: @escaping @Sendable (TestAPI) async throws -> Void
     ) async throws {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-api-\(UUID())"
@@ -67,7 +68,8 @@ struct TestAPI: Sendable {
             // A closed port: no test may reach for a public registry.
             guard let registry = RegistryHost("127.0.0.1:1") else { throw CancellationError() }
             let server = APIServer(
-                driver: driver, tokens: tokens, defaultRegistry: registry, listener: listener)
+                driver: driver, tokens: tokens, defaultRegistry: registry, listener: listener,
+                blobBodies: blobBodies)
             group.addTask {
                 try await server.run(
                     on: .hostname("127.0.0.1", port: 0), logger: logger
