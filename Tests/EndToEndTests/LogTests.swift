@@ -7,8 +7,10 @@ import Testing
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(5)))
 struct LogTests {
-    private func submit(_ script: String, to node: TestNode) async throws -> String {
-        let reply = try await node.client("run", "-d", "sh", "--", "-c", script)
+    private func submit(
+        _ script: String, _ options: [String] = [], to node: TestNode
+    ) async throws -> String {
+        let reply = try await node.client(["run", "-d"] + options + ["sh", "--", "-c", script])
         #expect(reply.code == 0, "\(reply.errors)")
         return reply.output.trimmingCharacters(in: .whitespacesAndNewlines)
     }
@@ -83,8 +85,13 @@ struct LogTests {
 
     @Test func `the last output outlives its node`() async throws {
         try await TestCluster.run(of: 3) { cluster in
-            let id = try await submit("echo first; echo bad >&2; echo last", to: cluster.nodes[0])
-            #expect(try await cluster.nodes[0].client("wait", id).code == 0)
+            // It never ends, so its log is not stored, and the copies are all that is left.
+            let id = try await submit(
+                "echo first; echo bad >&2; echo last; exec sleep 600", ["--restart", "never"],
+                to: cluster.nodes[0])
+            try await eventually("the task runs") {
+                try await cluster.tasks(seenBy: cluster.nodes[0]).first?.state == "running"
+            }
             let task = try #require(
                 try await cluster.tasks(seenBy: cluster.nodes[0]).first { $0.id == id })
             let holder = try #require(cluster.nodes.first { $0.name == task.node })

@@ -13,8 +13,10 @@ struct TestCluster: Sendable {
     /// Runs `body` on a fresh cluster of `count` nodes, then removes all of it.
     ///
     /// The nodes listen at `addresses`, or at those of the network, or at some drawn from the loopback range.
+    /// `ownOptions` are those of single nodes, by index.
     static func run(
-        of count: Int, options: [String] = [], network: TestNetwork? = nil,
+        of count: Int, options: [String] = [], ownOptions: [Int: [String]] = [:],
+        network: TestNetwork? = nil,
         addresses: [String]? = nil, user: TestUser? = nil,
         preparing prepare: (TestCluster) async throws -> Void = { _ in },
         afterwards cleanUp: @escaping @Sendable () -> Void = {},
@@ -31,7 +33,7 @@ struct TestCluster: Sendable {
             TestNode(
                 name: "node\(index + 1)", address: address,
                 dataDirectory: folder.appendingPathComponent("node\(index + 1)"),
-                options: options + [
+                options: options + ownOptions[index, default: []] + [
                     "--allow-volume", folder.appendingPathComponent("shared").path,
                 ],
                 entrance: network?.entrance(to: index) ?? [], user: user)

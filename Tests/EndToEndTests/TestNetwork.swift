@@ -6,11 +6,13 @@ import Foundation
 struct TestNetwork: Sendable {
     private let prefix: String
     private let count: Int
+    /// A folder that is empty for the nodes, as if it were on another machine.
+    private let hidden: URL?
 
     /// Makes the namespaces and connects them.
-    static func make(of count: Int) async throws -> TestNetwork {
+    static func make(of count: Int, hiding hidden: URL? = nil) async throws -> TestNetwork {
         let prefix = "mgp\(Int.random(in: 10_000...99_999))"
-        let network = TestNetwork(prefix: prefix, count: count)
+        let network = TestNetwork(prefix: prefix, count: count, hidden: hidden)
         do {
             try await network.build()
         } catch {
@@ -83,7 +85,12 @@ struct TestNetwork: Sendable {
 
     /// What stands before a command that runs in a node's namespace.
     func entrance(to index: Int) -> [String] {
-        ["/usr/bin/nsenter", "--net=/run/netns/\(space(of: index))"]
+        let entrance = ["/usr/bin/nsenter", "--net=/run/netns/\(space(of: index))"]
+        guard let hidden else { return entrance }
+        return entrance + [
+            "/usr/bin/unshare", "--mount", "/bin/sh", "-c",
+            #"mount -t tmpfs none "$0" && exec "$@""#, hidden.path,
+        ]
     }
 
     private var hub: String { "\(prefix)hub" }

@@ -1,0 +1,35 @@
+import AsyncHTTPClient
+import ControlAPI
+import Foundation
+import NIOCore
+import NIOHTTP1
+
+extension TestNode {
+    /// How many bytes of blobs the daemon has received from a source: `client` or `peer`.
+    nonisolated func receivedBytes(from source: String) async throws -> Int {
+        let url = URL(httpURLWithSocketPath: dataDirectory.path + "/api.sock", uri: "/metrics")
+        var request = HTTPClientRequest(url: url?.absoluteString ?? "")
+        request.headers.add(name: "host", value: "localhost")
+        let response = try await HTTPClient.shared.execute(request, timeout: .seconds(60))
+        let text = String(buffer: try await response.body.collect(upTo: 1 << 20))
+        let name = "magpie_blob_received_bytes_total{source=\"\(source)\"} "
+        guard let line = text.split(separator: "\n").first(where: { $0.hasPrefix(name) }),
+            let bytes = Int(line.dropFirst(name.count))
+        else { throw NeverHappened(description: "no metric \(name)") }
+        return bytes
+    }
+
+    /// A task as this node shows it.
+    nonisolated func status(of id: String) async throws -> TaskView {
+        let reply = try await client("status", id, "-o", "json")
+        guard reply.code == 0 else { throw NeverHappened(description: reply.errors) }
+        return try JSONDecoder().decode(TaskView.self, from: Data(reply.output.utf8))
+    }
+
+    /// Whether the node's disk has a whole tree.
+    nonisolated func stores(_ tree: TreeView?) -> Bool {
+        guard let hex = tree?.digest?.dropFirst("sha256:".count) else { return false }
+        let records = FileManager.default.subpaths(atPath: dataDirectory.path + "/blobs/trees")
+        return records?.contains { $0.contains(hex) } ?? false
+    }
+}
