@@ -77,6 +77,21 @@ import Testing
         #expect(try cluster.status(task, at: other).outputs.isEmpty)
     }
 
+    @Test func `a last attempt's result stands when its node dies during a long copy`() throws {
+        let cluster = try FileCluster(3)
+        var spec = FileCluster.spec(on: 1)
+        spec.restart = .never
+        let (node, id) = try cluster.launch(spec, as: task)
+        stallFetches(in: cluster)
+        cluster.tell(node, .container(id, exit))
+        cluster.store(outputs, of: id, on: node)
+        cluster.run(for: AttemptEndings.lastAttemptWait + .milliseconds(500))
+        #expect(try cluster.node(node) { $0.blobCounts.copyWaits } >= outputs.trees.count)
+        cluster.stop(node)
+        cluster.run(for: .seconds(25))
+        try expectClosed(cluster, at: 0)
+    }
+
     @Test func `a program does not run again when its claim expires while it is stored`() throws {
         let (cluster, node, id, other) = try storing()
         cluster.run(for: .seconds(1))

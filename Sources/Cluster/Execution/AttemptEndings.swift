@@ -12,10 +12,10 @@ struct AttemptEndings: Sendable {
         case copying(Set<BlobDigest>, settlement: Action)
     }
 
-    /// How long a task's last attempt waits for the copy of a mere log.
+    /// How long a task's last attempt waits for its copies, which then go on behind the close.
     ///
     /// If its node is lost meanwhile, the lock closes such a task as lost, whatever the row says.
-    static let lastLogWait: Duration = .seconds(1)
+    static let lastAttemptWait: Duration = .seconds(1)
 
     private let timing: BlobTiming
     private var steps: [ContainerID: Step] = [:]
@@ -61,11 +61,14 @@ struct AttemptEndings: Sendable {
     }
 
     /// Goes on with an attempt whose row an earlier daemon wrote, and whose container is gone.
-    mutating func resume(_ id: ContainerID, of record: TaskRecord) -> [Action] {
+    mutating func resume(_ allocation: Allocation, of record: TaskRecord, at now: Instant)
+        -> [Action]
+    {
+        let id = allocation.id
         let trees = record.latestAttempt?.outputs.trees ?? []
         // Until a session keeps the claim.
         unclaimed.insert(id)
-        return copy(trees, of: id, then: .lock(LeaseKeeper.giveBack(id, record)))
+        return copy(trees, of: allocation, then: .lock(LeaseKeeper.giveBack(id, record)), at: now)
     }
 
     /// The store has answered; a late answer changes nothing.
@@ -139,19 +142,21 @@ struct AttemptEndings: Sendable {
         guard !outputs.trees.isEmpty, allocation.endCause != .forfeited else {
             return ending.row + settle(id, ending.settlement) + [removal]
         }
-        var actions = ending.row + copy(outputs.trees, of: id, then: ending.settlement) + [removal]
-        if outputs.files == nil, !allocation.runsAgain(after: .loss) {
-            let due = context.now + AttemptEndings.lastLogWait
-            actions.append(.timer(.supervisor(.copyOverdue(id)), due: due))
-        }
-        return actions
+        return ending.row
+            + copy(outputs.trees, of: allocation, then: ending.settlement, at: context.now) + [
+                removal
+            ]
     }
 
     private mutating func copy(
-        _ trees: [FileTree], of id: ContainerID, then settlement: Action
+        _ trees: [FileTree], of allocation: Allocation, then settlement: Action, at now: Instant
     ) -> [Action] {
+        let id = allocation.id
         steps[id] = .copying(Set(trees.map(\.digest)), settlement: settlement)
-        return trees.map { .trees(.copy($0.digest, for: .outputs(id), copies: 2)) }
+        let copies: [Action] = trees.map { .trees(.copy($0.digest, for: .outputs(id), copies: 2)) }
+        guard !allocation.runsAgain(after: .loss) else { return copies }
+        let due = now + AttemptEndings.lastAttemptWait
+        return [.timer(.supervisor(.copyOverdue(id)), due: due)] + copies
     }
 
     private mutating func settle(_ id: ContainerID, _ settlement: Action) -> [Action] {

@@ -428,7 +428,7 @@ struct ContainerSupervisor: Sendable {
                 let allocation = Allocation(withOutputsIn: record, context), !holds(allocation.id)
             else { return [] }
             allocations[allocation.id] = allocation
-            return endings.resume(allocation.id, of: record)
+            return endings.resume(allocation, of: record, at: context.now)
         }
     }
 
