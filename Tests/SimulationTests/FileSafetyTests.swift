@@ -1,0 +1,105 @@
+import Cluster
+import Model
+import SimulationHarness
+import Testing
+
+/// Runs in which most tasks have files: the checks see every path, and notice every broken rule.
+@Suite struct FileSafetyTests {
+    private static func scenario(
+        _ seed: UInt64, nodes: Int, tasks: Int, faults: [FaultKind], seconds: Int
+    ) -> Scenario {
+        var scenario = Scenario(seed: seed, nodeCount: nodes, taskCount: tasks)
+        scenario.faultKinds = faults
+        scenario.isSwarm = false
+        scenario.safetyPhase = .seconds(seconds)
+        scenario.fileScale = 6
+        scenario.isBudgetTight = false
+        scenario.isRollingUpgrade = false
+        scenario.awaitsCleanup = false
+        return scenario
+    }
+
+    struct Broken: Sendable, CustomTestStringConvertible {
+        var mutation: NodeMutation
+        var faults: [FaultKind] = []
+        var nodes = 3
+        var tasks = 20
+        var seconds = 10
+        /// A seed that notices it; the search goes on from there when traces have changed.
+        var seed: UInt64 = 1
+        var message: String
+        var testDescription: String { mutation.rawValue }
+    }
+
+    @Test(arguments: [
+        Broken(mutation: .acknowledgesBeforeCopy, message: "copies of the inputs"),
+        Broken(mutation: .dropsNamedTrees, seconds: 80, message: "dropped the tree"),
+        Broken(
+            mutation: .skipsRepair, faults: [.damage], seed: 2,
+            message: "only one node has the tree"),
+        Broken(
+            mutation: .closesWithoutOutputs, faults: [.freeze], nodes: 2, tasks: 60, seconds: 15,
+            message: "are missing"),
+    ])
+    func `a broken rule about files is noticed within fifty seeds`(row: Broken) {
+        var violation: Violation?
+        for seed in row.seed..<row.seed + 50 where violation == nil {
+            var scenario = Self.scenario(
+                seed, nodes: row.nodes, tasks: row.tasks, faults: row.faults, seconds: row.seconds)
+            scenario.retention = .seconds(3_600)
+            scenario.mutation = .node(row.mutation)
+            violation = World.run(scenario).violation
+        }
+        #expect(violation?.message.contains(row.message) == true)
+    }
+
+    struct Exercise: Sendable, CustomTestStringConvertible {
+        var testDescription: String
+        var faults: [FaultKind] = []
+        var seconds = 15
+        /// A seed that takes all the paths; the search goes on from there when traces have changed.
+        var seed: UInt64 = 1
+        var paths: Set<FileActivity>
+        var adjust: @Sendable (inout Scenario) -> Void = { _ in }
+    }
+
+    private static let exercises = [
+        Exercise(
+            testDescription: "nodes are lost", faults: [.reboot, .partition, .freeze], seed: 7,
+            paths: [
+                .inputsAcknowledged, .treeFetched, .imageFetched, .fetchFailed, .outputsConfirmed,
+                .outputsClosedBySuccessor, .treeLocated, .snapshotTaken, .storedLogRead,
+                .treeAudited,
+            ]),
+        Exercise(
+            testDescription: "trees are damaged", faults: [.damage], seed: 2, paths: [.inputsLost]),
+        Exercise(
+            testDescription: "nodes are upgraded", faults: [.upgrade],
+            paths: [.refusedForOlderMember, .outputsConfirmed]
+        ) { $0.isRollingUpgrade = true },
+        Exercise(testDescription: "the budget is small", seconds: 60, paths: [.treeEvicted]) {
+            $0.isBudgetTight = true
+        },
+        Exercise(
+            testDescription: "tasks are collected", paths: [.taskCutFromHistory, .treeDropped]
+        ) { $0.awaitsCleanup = true },
+    ]
+
+    @Test(arguments: exercises)
+    func `files take each path, and the promises hold`(row: Exercise) {
+        var missing = row.paths
+        for seed in row.seed..<row.seed + 50 where !missing.isEmpty {
+            var scenario = Self.scenario(
+                seed, nodes: 3, tasks: 60, faults: row.faults, seconds: row.seconds)
+            row.adjust(&scenario)
+            let report = World.run(scenario)
+            #expect(report.violation == nil, "seed \(seed)")
+            missing.subtract(report.counts.files.keys)
+        }
+        #expect(missing.isEmpty)
+    }
+
+    @Test func `every counted path has a run that takes it`() {
+        #expect(Set(Self.exercises.flatMap(\.paths)) == Set(FileActivity.allCases))
+    }
+}
