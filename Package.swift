@@ -133,7 +133,7 @@ let package = Package(
             ], swiftSettings: settings),
         .target(
             name: "Runner",
-            dependencies: ["Model", "FileTrees", "Seccomp", "Sodium", "CShims"],
+            dependencies: ["Model", "FileTrees", "Seccomp", "CShims"],
             swiftSettings: settings),
         .target(
             name: "ControlAPI", dependencies: ["Model"],
@@ -229,7 +229,9 @@ let package = Package(
         // All decoders, and what damages and judges what they read: for tests, and for Fuzzing/.
         .target(
             name: "Fuzzing",
-            dependencies: ["Model", "Gossip", "Raft", "Lock", "Cluster", "Runner", "ControlAPI"],
+            dependencies: [
+                "Model", "Gossip", "Raft", "Lock", "Cluster", "FileTrees", "Runner", "ControlAPI",
+            ],
             path: "Tests/Fuzzing", swiftSettings: settings),
         tests("FuzzTests", ["Model", "Fuzzing"], exclude: ["Corpus"]),
         tests("CRDTTests", ["CRDT", "LatticeLaws"]),
@@ -246,7 +248,7 @@ let package = Package(
             "DaemonTests",
             [
                 "Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "Daemon", "NodeIO", "Runner",
-                "ControlAPI", "Secrets",
+                "ControlAPI", "Secrets", "FileTrees",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
@@ -263,7 +265,7 @@ let package = Package(
         tests(
             "ClientTests",
             [
-                "Model", "Client", "ControlAPI",
+                "Model", "Client", "ControlAPI", "FileTrees",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -283,7 +285,11 @@ let package = Package(
             "EndToEndTests",
             [
                 "Model", "Gossip", "GossipFixtures", "NodeIO", "ControlAPI", "Runner",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "GRDB", package: "GRDB.swift"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "Subprocess", package: "swift-subprocess"),
                 .product(name: "SystemPackage", package: "swift-system"),
             ]),

@@ -22,7 +22,9 @@ func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
 
 let package = Package(
     name: "magpie",
+    dependencies: [.package(url: "https://github.com/apple/swift-crypto", from: "4.5.0")],
     targets: [
+        .systemLibrary(name: "Zstd", path: "Core/Zstd"),
         .systemLibrary(name: "Sodium", path: "Core/Sodium"),
         .systemLibrary(name: "Seccomp", path: "Core/Seccomp"),
         .systemLibrary(name: "LibFuzzer"),
@@ -33,7 +35,10 @@ let package = Package(
         core("Raft", ["Model"]),
         core("Lock", ["Model", "Raft"]),
         core("Cluster", ["Model", "Gossip", "CRDT", "Raft", "Lock"]),
-        core("Runner", ["Model", "Seccomp", "Sodium", "CShims"]),
+        core(
+            "FileTrees",
+            ["Model", "Zstd", "CShims", .product(name: "Crypto", package: "swift-crypto")]),
+        core("Runner", ["Model", "FileTrees", "Seccomp", "CShims"]),
         .target(
             name: "ControlAPI", dependencies: ["Model"], path: "Core/ControlAPI",
             resources: [.embedInCode("openapi.json")], swiftSettings: settings),
@@ -44,7 +49,7 @@ let package = Package(
         .target(
             name: "Fuzzing",
             dependencies: [
-                "Model", "Gossip", "Raft", "Lock", "Cluster", "Runner", "ControlAPI",
+                "Model", "Gossip", "Raft", "Lock", "Cluster", "FileTrees", "Runner", "ControlAPI",
             ], path: "Table", swiftSettings: settings),
         .executableTarget(
             name: "Fuzz", dependencies: ["Fuzzing", "LibFuzzer", "Model"], swiftSettings: settings,

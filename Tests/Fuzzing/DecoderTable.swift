@@ -1,5 +1,6 @@
 import Cluster
 import ControlAPI
+import FileTrees
 import Gossip
 import Lock
 package import Model
@@ -11,7 +12,7 @@ package enum DecoderTable {
     /// In the order of the targets, and there of their names.
     package static let all: [ByteDecoder] =
         ModelDecoders.all + GossipDecoders.all + RaftDecoders.all + LockDecoders.all
-        + ClusterDecoders.all + RunnerDecoders.all + ControlAPIDecoders.all
+        + ClusterDecoders.all + FileTreesDecoders.all + RunnerDecoders.all + ControlAPIDecoders.all
 
     /// The decoder of this name.
     package static func named(_ name: String) -> ByteDecoder? { all.first { $0.name == name } }

@@ -6,6 +6,8 @@ package enum ModelDecoders {
         ByteDecoder(Amendment.Change.self),
         ByteDecoder(AttemptCount.self),
         ByteDecoder(BirthDot.self),
+        ByteDecoder(BlobReply.self),
+        ByteDecoder(BlobRequest.self),
         ByteDecoder(BootID.self),
         ByteDecoder(ExecSessionReply.self),
         ByteDecoder(ExecSessionCommand.self),
@@ -38,6 +40,10 @@ package enum ModelDecoders {
         ByteDecoder(TerminalSize.self),
         ByteDecoder(UsageSample.self),
         ByteDecoder(WallTime.self),
+        ByteDecoder(text: "Model.AttemptOutputs, text") { reason in
+            let (text, outputs) = AttemptOutputs.split(reason)
+            return outputs.attached(to: text)
+        },
         ByteDecoder(text: "Model.ContainerID, text") { ContainerID($0)?.description },
         ByteDecoder(text: "Model.ImageDigest, text") { ImageDigest($0)?.description },
         ByteDecoder(text: "Model.ImageName, text") { ImageName($0)?.description },

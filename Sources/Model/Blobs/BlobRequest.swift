@@ -1,5 +1,3 @@
-package import Model
-
 /// What a node asks on a blob connection; each request is answered in order by a `BlobReply`.
 package struct BlobRequest: Hashable, Sendable {
     /// What the peer is to do.
