@@ -19,7 +19,7 @@ struct MembershipAim {
         case "split_merged_s": limit = 5
         case "idle_packets_per_s": limit = 2.4
         case "idle_cpu_percent": limit = 0.3
-        case "idle_rss_mib": limit = 30
+        case "idle_anon_mib": limit = 6
         case "idle_false", "kill_false", "leave_shown_failed", "restart_at_once_false",
             "frozen_3s_false", "frozen_5s_false", "slow_false", "loss_10_false",
             "loss_30_datagrams_false", "deaf_collateral", "mute_collateral", "cut_false",
