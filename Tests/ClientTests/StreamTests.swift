@@ -1,5 +1,6 @@
 import Dispatch
 import Glibc
+import Synchronization
 import Testing
 
 @testable import Client
@@ -17,15 +18,22 @@ import Testing
             Output.write(bytes, to: output)
             close(output)
         }
-        var heard: [UInt8] = []
-        while true {
-            let chunk = InputForwarder.chunk(of: input)
-            if chunk.isEmpty { break }
-            heard += chunk
-        }
+        let heard = try #require(readToEnd(input), "the stream never ended")
         let isWhole = heard == bytes
         try #require(isWhole, "\(heard.count) of \(bytes.count) bytes")
         close(input)
+    }
+
+    /// Reads on another thread, since the suite's time limit cannot interrupt a blocking read.
+    private func readToEnd(_ input: Int32) -> [UInt8]? {
+        let (heard, isDone) = (Mutex<[UInt8]>([]), DispatchSemaphore(value: 0))
+        DispatchQueue.global().async {
+            while case let chunk = InputForwarder.chunk(of: input), !chunk.isEmpty {
+                heard.withLock { $0 += chunk }
+            }
+            isDone.signal()
+        }
+        return isDone.wait(timeout: .now() + 240) == .success ? heard.withLock { $0 } : nil
     }
 
     @Test func `a terminal that was closed is told from a reader that went away`() throws {
