@@ -1,4 +1,4 @@
-import Model
+package import Model
 import NIOCore
 
 /// A connection on which one task asks a peer for blobs.

@@ -1,5 +1,5 @@
 import Gossip
-import Model
+package import Model
 import NIOCore
 import NIOPosix
 import NIOSSL
