@@ -1,6 +1,8 @@
 import ArgumentParser
 import ControlAPI
 import Glibc
+import NIOCore
+import NIOHTTP1
 
 /// Stays with a task that was just submitted: its input, its output, its files and its exit code.
 struct AttachedRun {
@@ -10,6 +12,9 @@ struct AttachedRun {
     let interrupts: SignalForwarder
     let terminal: Terminal?
     let typing: InputForwarder?
+
+    /// Logs up to this size are on other nodes by the time that the task ends.
+    private static let copiedLogSizeBytes: UInt64 = 32 << 10
 
     /// Follows the task to its end.
     ///
@@ -32,7 +37,17 @@ struct AttachedRun {
         guard let ended = ending.task else { return }
         let code = ending.code(of: ended)
         if let cause = submission.explanation(for: ended) { Output.error("client: \(cause)") }
+        await waitForSecondCopy(of: ended)
         throw ExitCode(code == 0 ? fileCode ?? 0 : code)
+    }
+
+    /// Waits up to two seconds for the copy of the outputs, since a script may switch the node off next.
+    private func waitForSecondCopy(of ended: TaskView) async {
+        guard ended.unconfirmed, let outputs = ended.outputs,
+            outputs.files != nil || outputs.log?.sizeBytes ?? 0 > Self.copiedLogSizeBytes
+        else { return }
+        _ = try? await connection.ask(
+            .GET, "\(APIPaths.task(ended.id))?wait=2", as: TaskView.self, timeout: .seconds(5))
     }
 
     /// Stops the task if its output cannot be written, and still fetches its files.
