@@ -26,7 +26,8 @@ import Testing
 
     /// Reads on another thread, since the suite's time limit cannot interrupt a blocking read.
     private func readToEnd(_ input: Int32) -> [UInt8]? {
-        let (heard, isDone) = (Mutex<[UInt8]>([]), DispatchSemaphore(value: 0))
+        let heard = Mutex<[UInt8]>([])
+        let isDone = DispatchSemaphore(value: 0)
         DispatchQueue.global().async {
             while case let chunk = InputForwarder.chunk(of: input), !chunk.isEmpty {
                 heard.withLock { $0 += chunk }
