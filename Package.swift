@@ -28,15 +28,17 @@ func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
 
 /// The test targets that simulate whole clusters in their own code.
 ///
-/// Optimising any other would take longer than it saves when its tests run.
+/// Optimising any other would take longer than it saves when its tests run. So would LLVM's passes for
+/// these: most of the gain comes from specialising generics.
 let optimisedTests: Set = ["GossipTests", "RaftTests", "LockTests", "ClusterTests"]
 
 func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [])
     -> Target
 {
-    .testTarget(
+    let flags = optimisedTests.contains(name) ? ["-Xfrontend", "-disable-llvm-optzns"] : ["-Onone"]
+    return .testTarget(
         name: name, dependencies: dependencies, exclude: exclude,
-        swiftSettings: settings + (optimisedTests.contains(name) ? [] : [.unsafeFlags(["-Onone"])]))
+        swiftSettings: settings + [.unsafeFlags(flags)])
 }
 
 /// Has each start read kilobytes of relocations instead of megabytes, where the C library's loader can.
