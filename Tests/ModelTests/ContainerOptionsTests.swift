@@ -42,10 +42,10 @@ import Testing
     }
 
     @Test func `what must be understood is told from what may be passed over`() throws {
-        let spec = try newer(60)
-        #expect(spec.fieldsNotUnderstood == [60])
+        let spec = try newer(120)
+        #expect(spec.fieldsNotUnderstood == [120])
         #expect(try TaskSpec(decoding: spec.encoded) == spec)
-        let harmless = try newer(61)
+        let harmless = try newer(121)
         #expect(harmless.fieldsNotUnderstood == [])
     }
 
