@@ -88,7 +88,8 @@ final class WorkInputs: Sendable {
         (size.sizeBytes, size.entryCount) = (tree.sizeBytes, tree.entryCount)
         try limit.run { ticket in
             ticket.admit(size, isCanceled: options.isCanceled)
-            try TreeUnpacker.unpack(tree.digest, from: reader, into: folder.root, options: options)
+            try TreeUnpacker.unpack(
+                tree.digest, from: ReadAhead(reader), into: folder.root, options: options)
         }
     }
 
