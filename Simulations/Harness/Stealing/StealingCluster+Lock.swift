@@ -98,7 +98,7 @@ extension StealingCluster {
 
     // MARK: Ends
 
-    /// The program has ended: the node tells the lock, and looks for another task.
+    /// The program has ended: the node looks for another task, and tells the lock.
     mutating func ended(_ number: Int) {
         guard let node = news[number].holder, let started = run.tasks[number].started else {
             return
@@ -108,11 +108,12 @@ extension StealingCluster {
         run.spans.append(StudyRun.Span(node: node, task: number, from: started, to: now))
         var draws = self.draws(for: number, .end)
         _ = push(from: node, &draws)
-        lock.ask(
-            .close(id(of: number), news[number].token, StealingCluster.success), by: node, at: now)
         // Machines report nothing here.
         nodes[node].stealer.release(run.tasks[number].demand, reservedAfter: 0)
         steal(node)
+        // A node stores the log before it closes the task, so its next claim goes first.
+        lock.ask(
+            .close(id(of: number), news[number].token, StealingCluster.success), by: node, at: now)
     }
 
     /// The lock has agreed on the end: the task is kept for the study's retention.
