@@ -54,7 +54,7 @@ final class ProgressBar: Sendable {
         }
     }
 
-    /// Removes the bar for good.
+    /// Removes the bar permanently.
     func finish() {
         state.withLock { state in
             guard let timer = state.timer else { return }

@@ -92,7 +92,7 @@ struct Snapshots: Sendable {
         }
     }
 
-    /// Passes a snapshot's result on to whoever waits for it.
+    /// Passes a snapshot's result on to the client or peer that asked.
     mutating func finish(_ id: SnapshotID, _ result: Result<FileTree, Refusal>) -> [Action] {
         switch (queries.remove(id), result) {
         case (.client(let query)?, .success(let tree)):

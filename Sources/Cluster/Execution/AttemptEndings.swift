@@ -161,7 +161,7 @@ struct AttemptEndings: Sendable {
 
     private mutating func settle(_ id: ContainerID, _ settlement: Action) -> [Action] {
         steps[id] = nil
-        // Without the claim, whoever gets the task next closes it by its row.
+        // Without the claim, the next holder of the task closes it by its row.
         return [unclaimed.remove(id) == nil ? settlement : .supervisor(.forfeit(id))]
     }
 }

@@ -47,7 +47,7 @@ final class TreeBlobs: @unchecked Sendable {
         }
     }
 
-    /// Adds up the durable blobs anew; writers may go on meanwhile, but the sweep may not.
+    /// Recounts the durable blobs; writers may go on meanwhile, but the sweep may not.
     func measure() {
         lock.withLock { addedMeanwhile = [:] }
         var foundBytes: UInt64 = 0
