@@ -45,7 +45,7 @@ struct FeatureGate: Sendable {
             .conflict,
             "the cluster can't run tasks with files while some nodes have an older version: "
                 + "\(list); upgrade them, or run `client nodes forget` for those that are gone "
-                + "for good")
+                + "permanently")
     }
 
     /// Reads the members, and tells peers that have come into reach whom an operator has forgotten.
