@@ -41,6 +41,11 @@ import Testing
         ("--upload data/a --upload ../tool --upload ..:up ls", "data/a tool up | ls"),
         ("--upload . ls", ". | ls"), ("--upload data:. --upload job.sh:. ls", ". job.sh | ls"),
         ("--upload x:y --upload x:y:z ls", "x:y z | ls"),
+        ("--upload data python3 -u job.sh", "data job.sh | python3"),
+        ("--download out /bin/sh ./job.sh", "job.sh | /bin/sh"),
+        ("--upload data sh data/a", "data | sh"), ("--upload data cat job.sh", "data | cat"),
+        ("--upload data -w /app sh job.sh", "data | sh"), ("--here sh build/app", ". | sh"),
+        ("python3 job.sh", " | python3"),
     ]
 
     @Test(arguments: rows)

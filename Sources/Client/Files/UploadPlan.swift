@@ -16,6 +16,11 @@ struct UploadPlan: Sendable {
     /// Where a program goes whose name is taken by another upload.
     static let spareFolder = ".magpie-program"
 
+    /// Programs whose first argument is a script, without a version such as `3.11`.
+    private static let interpreters: Set = [
+        "python", "sh", "bash", "perl", "ruby", "node", "Rscript", "julia",
+    ]
+
     /// Checks the flags against the files in `folder`; reads no file's content.
     ///
     /// - Throws: `InvalidInput` or `FileTreeError` for an upload that cannot work.
@@ -25,6 +30,11 @@ struct UploadPlan: Sendable {
         for word in files.upload {
             let source = try UploadSource.parse(word, in: folder)
             if !sources.contains(source) { sources.append(source) }
+        }
+        if files.isGiven, !files.here,
+            (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true
+        {
+            try addScript(in: folder)
         }
         guard let word = command.first, !word.isAbsolutePath, word.utf8.contains(UInt8(ascii: "/"))
         else { return }
@@ -47,6 +57,20 @@ struct UploadPlan: Sendable {
     var mirrorsFolder: Bool {
         let folder = LocalPath(".").resolved
         return sources.contains { $0.destination.isRoot && LocalPath($0.path).resolved == folder }
+    }
+
+    /// Adds the script of a command such as `python3 train.py`, unless the uploads have its path.
+    private mutating func addScript(in folder: String) throws {
+        guard let name = command.first.flatMap({ LocalPath($0).name }),
+            Self.interpreters.contains(String(name.prefix { $0.isLetter })),
+            let word = command.dropFirst().first(where: { !$0.hasPrefix("-") }),
+            !word.isAbsolutePath
+        else { return }
+        let script = LocalPath(word, in: folder)
+        guard script.type == S_IFREG, let names = script.namesInsideFolder,
+            let path = try? TreePath(names.joined(separator: "/")), try occupant(of: path) == nil
+        else { return }
+        sources.append(PackSource(path: script.path, destination: path))
     }
 
     /// Adds the program unless the uploads bring it.
