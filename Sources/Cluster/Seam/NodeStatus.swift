@@ -149,6 +149,10 @@ package struct TaskStatus: Hashable, Sendable {
     package var waitsFor: String?
     /// What the attempt that ended it has left in the blob store.
     package var outputs = AttemptOutputs()
+    /// How far its members have come, if it is an array.
+    package var array: ArrayStatus?
+    /// What its dependencies have come to.
+    package var dependencies: [DependencyStatus] = []
 
     /// Makes a status.
     package init(

@@ -9,6 +9,8 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var log: FileTree?
     /// Why the files could not be stored.
     package var failure: String?
+    /// The members of a chunk that did not succeed; `nil` when none failed, or that is not known.
+    package var failedMembers: MemberBitmap?
 
     /// How much of `failure` a reason carries.
     package static let failureSizeBytesMax = 160
@@ -21,7 +23,9 @@ package struct AttemptOutputs: Hashable, Sendable {
     }
 
     /// Whether there is nothing to record.
-    package var isEmpty: Bool { files == nil && log == nil && failure == nil }
+    package var isEmpty: Bool {
+        files == nil && log == nil && failure == nil && failedMembers == nil
+    }
 
     /// The stored trees.
     package var trees: [FileTree] { [files, log].compactMap { $0 } }
@@ -33,6 +37,7 @@ package struct AttemptOutputs: Hashable, Sendable {
         var fields: [String] = []
         if let files { fields.append("f" + Self.field(files)) }
         if let log { fields.append("l" + Self.field(log)) }
+        if let failedMembers { fields.append("m" + failedMembers.text) }
         if let failure { fields.append("e" + Self.plain(failure, max: Self.failureSizeBytesMax)) }
         let suffix = fields.map { "\0" + $0 }.joined()
         return Self.plain(text, max: TaskOutcome.reasonSizeBytesMax - suffix.utf8.count) + suffix
@@ -47,6 +52,7 @@ package struct AttemptOutputs: Hashable, Sendable {
             switch field.first {
             case UInt8(ascii: "f"): outputs.files = tree(content)
             case UInt8(ascii: "l"): outputs.log = tree(content)
+            case UInt8(ascii: "m"): outputs.failedMembers = MemberBitmap(text: content)
             case UInt8(ascii: "e"): outputs.failure = String(decoding: content, as: UTF8.self)
             default: continue
             }

@@ -9,6 +9,10 @@ package struct TaskFiles: Hashable, Sendable {
     /// If the container has the command without it, the task runs as if it had no files. Otherwise
     /// this program runs in its place.
     package var fallbackProgram: String?
+    /// Outputs of other tasks that are unpacked over the inputs, in this order.
+    ///
+    /// The node that runs the task finds them from its dependencies. They are never encoded.
+    package var imports: [ImportedFiles] = []
 
     /// Where the files are in the container.
     package static let directory = "/work"
@@ -22,6 +26,23 @@ package struct TaskFiles: Hashable, Sendable {
         self.inputs = inputs
         self.downloads = downloads
         self.fallbackProgram = fallbackProgram
+    }
+}
+
+/// What a task takes from the outputs of one parent.
+package struct ImportedFiles: Hashable, Sendable {
+    /// The parent.
+    package var parent: TaskID
+    /// Its outputs; an array has one tree for each chunk that left files, in order of the chunks.
+    package var trees: [BlobDigest]
+    /// The file or folder to take, which keeps its path; empty for everything.
+    package var path: String
+
+    /// Describes an import.
+    package init(parent: TaskID, trees: [BlobDigest], path: String) {
+        self.parent = parent
+        self.trees = trees
+        self.path = path
     }
 }
 

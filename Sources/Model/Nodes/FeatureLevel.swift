@@ -10,8 +10,10 @@ package struct FeatureLevel: Hashable, Comparable, Sendable {
     package static let initial = FeatureLevel(0)
     /// Task files, stored logs, and blob transfer on connections of its own.
     package static let files = FeatureLevel(1)
+    /// Arrays and dependencies.
+    package static let arrays = FeatureLevel(2)
     /// The level of this software.
-    package static let current = files
+    package static let current = arrays
 
     /// Makes a level.
     package init(_ value: UInt32) {

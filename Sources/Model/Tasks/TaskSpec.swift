@@ -38,6 +38,10 @@ package struct TaskSpec: Hashable, Sendable {
     package var labels: [String] = []
     /// What the task finds in `/work`; `nil` when it has no such folder.
     package var files: TaskFiles?
+    /// What the record is to an array; `nil` for a task that has nothing to do with one.
+    package var arrayRole: ArrayRole?
+    /// The tasks that must end first.
+    package var dependencies: [Dependency] = []
     /// How its process is set up and how far it is shut in.
     package var options = ContainerOptions()
     /// Fields written by a newer version, kept as they came so that they are passed on.
@@ -64,6 +68,8 @@ package struct TaskSpec: Hashable, Sendable {
         .list(57, \.labels, of: text, max: listCountMax),
         .value(59, \.unnamedLimits, .unnamedLimits, unless: { $0.isEmpty }),
         .optional(60, \.files, .codable),
+        .optional(62, \.arrayRole, .codable),
+        .list(64, \.dependencies, of: .codable, max: Dependency.countMax),
     ]
 
     private static let text = FieldFormat.text(max: textSizeBytesMax)

@@ -1,0 +1,116 @@
+/// What a record of the task table is to an array.
+package indirect enum ArrayRole: Hashable, Sendable {
+    /// The array itself, which users see; it never runs.
+    case array(ArraySpec)
+    /// A task that runs some of the members.
+    case chunk(ChunkSpec)
+    /// Holds the results of consecutive chunks after their records are gone; it never runs or ends.
+    case results(array: TaskID, page: Int)
+}
+
+/// The members that one container runs, one after another.
+package struct ChunkSpec: Hashable, Sendable {
+    /// The array.
+    package var array: TaskID
+    /// The chunk's number in the array, from 0.
+    package var number: Int
+    /// The members' indices; not empty.
+    package var indices: MemberIndices
+    /// The entries of the whole array, if it has any.
+    package var entries: FileTree?
+    /// How long each member may run, if the chunk has several; the spec's timeout covers them all.
+    package var memberTimeout: Duration?
+
+    /// Describes a chunk.
+    package init(
+        array: TaskID, number: Int, indices: MemberIndices, entries: FileTree? = nil,
+        memberTimeout: Duration? = nil
+    ) {
+        self.array = array
+        self.number = number
+        self.indices = indices
+        self.entries = entries
+        self.memberTimeout = memberTimeout
+    }
+
+    /// Whether `magpie-chunk` runs the members and frames their output.
+    ///
+    /// A single member is the container's program, and has the log to itself.
+    package var hasSeveralMembers: Bool { indices.count > 1 }
+}
+
+extension TaskSpec {
+    /// The members and limits, if this is an array.
+    package var array: ArraySpec? {
+        get { if case .array(let array) = arrayRole { array } else { nil } }
+        set { arrayRole = newValue.map { .array($0) } }
+    }
+
+    /// The members, if this is a chunk of an array.
+    package var chunk: ChunkSpec? {
+        if case .chunk(let chunk) = arrayRole { chunk } else { nil }
+    }
+
+    /// The array that this is a chunk or a result page of; users do not see such records as tasks.
+    package var owningArray: TaskID? {
+        switch arrayRole {
+        case .chunk(let chunk): chunk.array
+        case .results(let array, _): array
+        case .array, nil: nil
+        }
+    }
+}
+
+extension ArrayRole: WireCodable {
+    /// Writes the role's number and its content.
+    package func encode(into writer: inout ByteWriter) {
+        switch self {
+        case .array(let array):
+            writer.byte(1)
+            array.encode(into: &writer)
+        case .chunk(let chunk):
+            writer.byte(2)
+            chunk.encode(into: &writer)
+        case .results(let array, let page):
+            writer.byte(3)
+            array.encode(into: &writer)
+            writer.varint(UInt64(page))
+        }
+    }
+
+    /// Reads a role.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        switch try reader.byte() {
+        case 1: self = .array(try ArraySpec(from: &reader))
+        case 2: self = .chunk(try ChunkSpec(from: &reader))
+        case 3:
+            let array = try TaskID(from: &reader)
+            let page = try reader.varint(max: UInt64(ArraySpec.chunkCountMax))
+            self = .results(array: array, page: Int(page))
+        default: throw .malformed
+        }
+    }
+}
+
+extension ChunkSpec: WireCodable {
+    /// Writes all properties.
+    package func encode(into writer: inout ByteWriter) {
+        array.encode(into: &writer)
+        writer.varint(UInt64(number))
+        indices.encode(into: &writer)
+        writer.bool(entries != nil)
+        entries?.encode(into: &writer)
+        writer.bool(memberTimeout != nil)
+        if let memberTimeout { writer.signed(memberTimeout.nanoseconds) }
+    }
+
+    /// Reads all properties, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        array = try TaskID(from: &reader)
+        number = Int(try reader.varint(max: UInt64(ArraySpec.chunkCountMax - 1)))
+        indices = try MemberIndices(from: &reader)
+        entries = try reader.bool() ? try FileTree(from: &reader) : nil
+        memberTimeout = try reader.bool() ? .nanoseconds(try reader.signed()) : nil
+        guard ArraySpec.chunkSizes.contains(indices.count) else { throw .outOfBounds }
+    }
+}

@@ -1,0 +1,91 @@
+/// What makes a task an array: its command runs once for each index.
+///
+/// Consecutive members form a chunk, which runs in one container. Chunks are numbered from 0.
+package struct ArraySpec: Hashable, Sendable {
+    /// The members' indices; not empty.
+    package var indices: MemberIndices
+    /// One text for each member, laid out as `ArrayEntries` says; `nil` for an array without entries.
+    package var entries: FileTree?
+    /// How many members a chunk has; the last chunk may have fewer.
+    package var chunkSize = 1
+    /// How many chunks may run at once.
+    package var parallelMax = 4_096
+    /// The array stops when this many members have failed or were lost.
+    package var failuresMax = 1_000
+
+    /// The sizes that a chunk may have.
+    package static let chunkSizes = 1...1_024
+    /// The values of `parallelMax`; stopping an array costs as many closes.
+    package static let parallelLimits = 1...16_384
+    /// The values of `failuresMax`; each failed chunk keeps its record.
+    package static let failureLimits = 1...10_000
+    /// The most chunks of one array; every node keeps a short result for each.
+    package static let chunkCountMax = 2_000_000
+
+    /// Describes an array with the default limits.
+    package init(indices: MemberIndices, entries: FileTree? = nil) {
+        self.indices = indices
+        self.entries = entries
+    }
+
+    /// How many chunks there are.
+    package var chunkCount: Int { (indices.count + chunkSize - 1) / chunkSize }
+
+    /// Whether every property is within its bounds.
+    package var isWithinBounds: Bool {
+        !indices.isEmpty && indices.isWithinBounds && Self.chunkSizes.contains(chunkSize)
+            && Self.parallelLimits.contains(parallelMax) && Self.failureLimits.contains(failuresMax)
+            && chunkCount <= Self.chunkCountMax
+    }
+
+    /// The indices of the members of some consecutive chunks.
+    package func indices(ofChunks chunks: ClosedRange<Int>) -> MemberIndices {
+        indices.part(chunks.lowerBound * chunkSize..<(chunks.upperBound + 1) * chunkSize)
+    }
+
+    /// The number of the chunk that has a member; `nil` if the array has no such member.
+    package func chunk(of index: UInt32) -> Int? {
+        indices.position(of: index).map { $0 / chunkSize }
+    }
+}
+
+/// How an array's entries lie in a file tree, so that a node reads only those of one chunk.
+///
+/// Member 1 has the first entry. Each file holds `pageSize` entries, and a NUL byte follows each.
+package enum ArrayEntries {
+    /// How many entries a file holds; the last file may hold fewer.
+    package static let pageSize = 1_024
+    /// The longest entry; Linux passes no argument or variable above 128 KiB to a program.
+    package static let sizeBytesMax = 64 << 10
+    /// The argument that a member's entry replaces.
+    package static let placeholder = "{}"
+
+    /// The file that holds a member's entry, and the entry's place in it; `nil` for index 0.
+    package static func location(of index: UInt32) -> (file: String, position: Int)? {
+        guard index > 0 else { return nil }
+        let (page, position) = Int(index - 1).quotientAndRemainder(dividingBy: pageSize)
+        return ("\(page)", position)
+    }
+}
+
+extension ArraySpec: WireCodable {
+    /// Writes all properties.
+    package func encode(into writer: inout ByteWriter) {
+        indices.encode(into: &writer)
+        writer.bool(entries != nil)
+        entries?.encode(into: &writer)
+        for number in [chunkSize, parallelMax, failuresMax] {
+            writer.varint(UInt64(clamping: number))
+        }
+    }
+
+    /// Reads all properties, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        indices = try MemberIndices(from: &reader)
+        entries = try reader.bool() ? try FileTree(from: &reader) : nil
+        chunkSize = Int(try reader.varint32())
+        parallelMax = Int(try reader.varint32())
+        failuresMax = Int(try reader.varint32())
+        guard isWithinBounds else { throw .outOfBounds }
+    }
+}

@@ -1,0 +1,61 @@
+/// A task or array whose end another task waits for.
+package struct Dependency: Hashable, Sendable {
+    /// Which ends of the parent let the dependent start.
+    package enum Condition: UInt8, Sendable, CaseIterable {
+        /// It is complete.
+        case success = 1
+        /// It has ended in any way.
+        case any = 2
+        /// It has failed or was lost.
+        case failure = 3
+
+        /// Whether a parent that ended so lets the dependent start.
+        package func isMet(by kind: TaskOutcome.Kind) -> Bool {
+            switch self {
+            case .success: kind == .complete
+            case .any: true
+            case .failure: kind == .failed || kind == .lost
+            }
+        }
+    }
+
+    /// The parent.
+    package var parent: TaskID
+    /// The parent's birth, by which its collection is known; the node sets it at submission.
+    package var birth: BirthDot?
+    /// What the parent's end must be.
+    package var condition: Condition
+    /// The path in the parent's outputs that becomes an input; empty for all, `nil` for none.
+    package var upload: String?
+
+    /// The most dependencies of one task.
+    package static let countMax = 4_096
+
+    /// Describes a dependency.
+    package init(on parent: TaskID, _ condition: Condition = .success, upload: String? = nil) {
+        self.parent = parent
+        self.condition = condition
+        self.upload = upload
+    }
+}
+
+extension Dependency: WireCodable {
+    /// Writes all properties.
+    package func encode(into writer: inout ByteWriter) {
+        parent.encode(into: &writer)
+        writer.bool(birth != nil)
+        birth?.encode(into: &writer)
+        writer.byte(condition.rawValue)
+        writer.bool(upload != nil)
+        if let upload { writer.string(upload) }
+    }
+
+    /// Reads all properties, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        parent = try TaskID(from: &reader)
+        birth = try reader.bool() ? try BirthDot(from: &reader) : nil
+        guard let condition = Condition(rawValue: try reader.byte()) else { throw .malformed }
+        self.condition = condition
+        upload = try reader.bool() ? try reader.string(max: TaskFiles.pathSizeBytesMax) : nil
+    }
+}
