@@ -42,6 +42,14 @@ package enum APIPaths {
 
     /// One task; `fragment` is its ID, or a beginning or end of it that only it has.
     package static func task(_ fragment: String) -> String { "\(tasks)/\(fragment)" }
+    /// `POST`: cancels all unfinished tasks with some names and labels.
+    package static let bulkCancel = "/v1/tasks/cancel"
+    /// The chunks of an array that have ended, and its progress.
+    package static func chunks(_ array: String) -> String { "\(task(array))/chunks" }
+    /// The output of ended chunks; `chunks` has their numbers as ranges, such as `0-99,120`.
+    package static func chunkLogs(_ array: String, chunks: String) -> String {
+        "\(self.chunks(array))/\(chunks)/logs"
+    }
     /// One call: `POST` to `/input` and `/resize` below it.
     package static func call(_ id: String) -> String { "/v1/calls/\(id)" }
     /// The media type of log frames, one JSON object a line.

@@ -9,8 +9,16 @@ package enum ControlAPIDecoders {
         json(APITokenStatusView.self),
         json(APITokenView.self),
         json(AccessView.self),
+        json(ArrayProgressView.self),
+        json(ArrayView.self) { _ = try? $0.array() },
         json(AttemptView.self),
         json(BlobList.self),
+        json(CancelFrame.self),
+        json(CancelRequest.self),
+        json(ChunkFrame.self),
+        json(ChunkView.self),
+        json(DependencyStatusView.self),
+        json(DependencyView.self) { _ = try? $0.dependency() },
         json(ExecSessionFrame.self),
         json(ErrorBody.self),
         json(ErrorBody.Content.self),
@@ -22,11 +30,14 @@ package enum ControlAPIDecoders {
         json(ImageView.self),
         json(InputView.self),
         json(LogFrame.self),
+        json(MemberEndView.self),
+        json(MemberView.self),
         json(NodeView.self),
         json(OutputsView.self),
         json(PruneReply.self),
         json(PullFrame.self),
         json(PullRequest.self),
+        json(RetryRequest.self),
         json(SignalRequest.self),
         json(SnapshotRequest.self),
         json(SpecView.self) { _ = try? $0.spec() },
@@ -64,6 +75,10 @@ package enum ControlAPIDecoders {
                 _ = try lines.take(bytes[begin..<min(begin + 7, bytes.count)])
             }
             return []
+        },
+        ByteDecoder(text: "ControlAPI.IndexRanges, text") { text in
+            _ = MemberID(text)
+            return try IndexRanges(text).indices.description
         },
         ByteDecoder(text: "ControlAPI.Quantities, text") { text in
             _ = try? Quantities.bytes(text)

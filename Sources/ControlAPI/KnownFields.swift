@@ -6,11 +6,15 @@ package protocol KnownFields: Codable, Sendable {
     static var fieldNames: Set<String> { get }
     /// The fields that have fields of their own.
     static var parts: [String: any KnownFields.Type] { get }
+    /// The fields that are lists of objects.
+    static var lists: [String: any KnownFields.Type] { get }
 }
 
 extension KnownFields {
     /// None, as of most.
     package static var parts: [String: any KnownFields.Type] { [:] }
+    /// None, as of most.
+    package static var lists: [String: any KnownFields.Type] { [:] }
 }
 
 /// Fields of a request that no version of the API so far knows.
@@ -31,6 +35,13 @@ package struct UnknownFields: DecodableWithConfiguration, Sendable {
             let below = try fields.decode(UnknownFields.self, forKey: key, configuration: part)
             names += below.names.map { "\(name).\($0)" }
         }
+        for (name, element) in body.lists {
+            let list = try fields.decodeIfPresent(
+                [UnknownFields].self, forKey: JSONKey(name), configuration: element)
+            for (position, below) in (list ?? []).enumerated() {
+                names += below.names.map { "\(name).[\(position)].\($0)" }
+            }
+        }
         names.sort()
     }
 }
@@ -47,7 +58,11 @@ extension SubmitRequest: KnownFields {
 extension SpecView: KnownFields {
     /// Those with fields of their own.
     package static var parts: [String: any KnownFields.Type] {
-        ["terminal": TerminalView.self, "files": FilesView.self]
+        ["terminal": TerminalView.self, "files": FilesView.self, "array": ArrayView.self]
+    }
+    /// Those that are lists of objects.
+    package static var lists: [String: any KnownFields.Type] {
+        ["dependencies": DependencyView.self]
     }
 }
 

@@ -38,7 +38,8 @@ package struct FilesView: Codable, Hashable, Sendable {
         return TaskFiles(inputs: try inputs?.tree(), downloads: patterns, fallbackProgram: program)
     }
 
-    private static func check(_ path: String, as subject: String) throws(InvalidInput) {
+    /// Refuses a path that is empty, too long or outside `/work`.
+    static func check(_ path: String, as subject: String) throws(InvalidInput) {
         guard (1...TaskFiles.pathSizeBytesMax).contains(path.utf8.count), !path.utf8.contains(0)
         else {
             throw InvalidInput(

@@ -4,7 +4,7 @@ extension SpecView {
     /// Shows a spec, including the defaults that apply to it.
     ///
     /// `spec()` restores the same spec, except for the digest that its image name was resolved to.
-    /// It fails for a task with inputs, whose digest is not shown.
+    /// It fails for a task with inputs or entries, whose digests are not shown.
     package init(_ spec: TaskSpec) {
         self.init(command: spec.command)
         for option in TaskOption.all { option.show(spec, &self) }
@@ -21,6 +21,10 @@ extension SpecView {
         let view = withoutDefaultLimits()
         for option in TaskOption.all { try option.read(view, &spec) }
         try checkCombinations(in: spec)
+        if spec.array != nil { try SpecView.checkArray(spec) }
+        if spec.files == nil, spec.dependencies.contains(where: { $0.upload != nil }) {
+            spec.files = TaskFiles(inputs: nil)
+        }
         spec.unnamedLimits = []
         if view.cpus == nil { spec.unnamedLimits.insert(.cpu) }
         if view.memory == nil { spec.unnamedLimits.insert(.memory) }
@@ -62,6 +66,23 @@ extension SpecView {
                 field: "stdin",
                 "a task that reads standard input cannot be restarted; omit the restart policy, or "
                     + "use never")
+        }
+    }
+
+    private static func checkArray(_ spec: TaskSpec) throws(InvalidInput) {
+        if spec.options.hasInput {
+            throw InvalidInput(
+                field: "stdin",
+                "the members of an array cannot read standard input; give them entries or files")
+        }
+        if spec.options.terminal != nil {
+            throw InvalidInput(
+                field: "terminal", "the members of an array cannot have a terminal; omit it")
+        }
+        if spec.restart == .always {
+            throw InvalidInput(
+                field: "restart",
+                "an array whose members always restart never ends; use on-failure[:N]")
         }
     }
 }

@@ -48,6 +48,10 @@ package struct SpecView: Hashable, Sendable {
     package var constraints: [String]?
     /// What the task finds in `/work`, and what is kept of that folder.
     package var files: FilesView?
+    /// The members and limits, if the task is an array.
+    package var array: ArrayView?
+    /// The tasks that must end first.
+    package var dependencies: [DependencyView]?
     /// The container's options; in JSON their keys are beside the others.
     package var container = ContainerView()
 
@@ -163,6 +167,14 @@ package struct SpecView: Hashable, Sendable {
                 + "(default: all new and changed files). 'program' names an input that runs only "
                 + "if the container lacks the command; if it has the command, the task has no "
                 + "files."),
+        TaskOption(
+            "array", nil, view: \.array, spec: \.array, type: .array,
+            help: "Run the command once for each index. Each member gets MAGPIE_ARRAY_ID and "
+                + "MAGPIE_ARRAY_INDEX, and the task's timeout applies to each."),
+        TaskOption(
+            "dependencies", nil, view: \.dependencies, spec: \.dependencies, type: .dependencies,
+            help: "Start only after these tasks or arrays have ended. The task is canceled if a "
+                + "condition can no longer be met."),
     ]
 }
 

@@ -87,7 +87,9 @@ package struct TaskOption: Sendable {
             do throws(InvalidInput) {
                 spec[keyPath: property] = try type.read(value)
             } catch {
-                throw InvalidInput(field: key, error.cause)
+                // An option that is an object may name one of its own fields.
+                throw error.field?.hasPrefix("\(key).") == true
+                    ? error : InvalidInput(field: key, error.cause)
             }
         }
         show = { $1[keyPath: field] = type.show($0[keyPath: property]) }

@@ -1,5 +1,3 @@
-package import Foundation
-
 /// A task as the API shows it.
 package struct TaskView: Codable, Hashable, Sendable {
     /// The task's ID.
@@ -51,15 +49,21 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var spec: SpecView?
     /// What it has left in the blob store, once it has ended.
     package var outputs: OutputsView?
+    /// How far its members have come, if it is an array.
+    package var array: ArrayProgressView?
+    /// What its dependencies have come to; only where one task is looked at.
+    package var dependencies: [DependencyStatusView]?
+    /// Its place in an array, if it is a member.
+    package var member: MemberView?
+
+    static let terminalStates = ["complete", "failed", "canceled", "lost"]
 
     /// Whether it has ended.
-    package var isTerminal: Bool {
-        ["complete", "failed", "canceled", "lost"].contains(state)
-    }
+    package var isTerminal: Bool { TaskView.terminalStates.contains(state) }
 
     enum CodingKeys: String, CodingKey {
         case id, state, command, node, attempt, token, submitted, started, ended, reason
-        case unconfirmed, usage, name, labels, spec, outputs
+        case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
         case exitCode = "exit_code"
         case outOfMemory = "out_of_memory"
         case cancelRequested = "cancel_requested"
@@ -112,6 +116,9 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encode(retainSeconds, forKey: .retainSeconds)
         try fields.encode(spec, forKey: .spec)
         try fields.encodeIfPresent(outputs, forKey: .outputs)
+        try fields.encodeIfPresent(array, forKey: .array)
+        try fields.encodeIfPresent(dependencies, forKey: .dependencies)
+        try fields.encodeIfPresent(member, forKey: .member)
     }
 }
 
@@ -271,44 +278,5 @@ package struct SignalRequest: Codable, Hashable, Sendable {
     /// Makes a request.
     package init(signal: Int32) {
         self.signal = signal
-    }
-}
-
-/// One line of a followed log.
-package struct LogFrame: Codable, Hashable, Sendable {
-    /// `stdout` or `stderr`; `nil` in the last frame.
-    package var stream: String?
-    /// When the output was read from the program.
-    package var time: String?
-    /// The output, in base 64.
-    package var data: Data?
-    /// Where to go on after this frame: what `from` takes.
-    package var cursor: String?
-    /// The task as it ended; in the last frame alone.
-    package var end: TaskView?
-    /// What a reader should know about the output that follows, in words for a person.
-    package var notice: String?
-    /// Whether output is missing between the frame before and the next one, or may be.
-    package var hasGap: Bool?
-    /// Whether the output that follows is that of a later attempt.
-    package var isNewAttempt: Bool?
-    /// Whether all that `until`, `tail` or `attempt` asked for was sent; in the last frame alone.
-    package var isPast: Bool?
-
-    /// Makes a frame.
-    package init(
-        stream: String? = nil, time: String? = nil, data: Data? = nil, cursor: String? = nil,
-        end: TaskView? = nil, notice: String? = nil, hasGap: Bool? = nil,
-        isNewAttempt: Bool? = nil, isPast: Bool? = nil
-    ) {
-        self.notice = notice
-        self.hasGap = hasGap
-        self.isNewAttempt = isNewAttempt
-        self.isPast = isPast
-        self.stream = stream
-        self.time = time
-        self.data = data
-        self.cursor = cursor
-        self.end = end
     }
 }

@@ -1,0 +1,27 @@
+/// Names a member of an array, as in `3f9a_17`.
+package struct MemberID: Hashable, Sendable, CustomStringConvertible {
+    /// The array's ID, or a unique prefix or suffix.
+    package var array: String
+    /// The member's index.
+    package var index: UInt32
+
+    /// Names a member.
+    package init(array: String, index: UInt32) {
+        self.array = array
+        self.index = index
+    }
+
+    /// Reads part of an ID, `_` and an index; `nil` for any other text.
+    package init?(_ text: String) {
+        let parts = text.fields(separatedBy: "_")
+        guard parts.count == 2, !parts[0].isEmpty,
+            parts[0].utf8.allSatisfy({ "0123456789abcdefABCDEF-".utf8.contains($0) }),
+            parts[1].utf8.allSatisfy({ "0123456789".utf8.contains($0) }),
+            let index = UInt32(parts[1])
+        else { return nil }
+        self.init(array: parts[0], index: index)
+    }
+
+    /// The form that routes and commands take.
+    package var description: String { "\(array)_\(index)" }
+}

@@ -1,0 +1,106 @@
+package import Model
+
+/// What makes a task an array, as the API takes and shows it.
+package struct ArrayView: Codable, Hashable, Sendable {
+    /// The members, as `IndexRanges` reads them.
+    package var indices: String
+    /// One text for each member; a request needs the digest, and a shown task never has it.
+    package var entries: TreeView?
+    /// How many members run in one container, one after another.
+    package var chunk: Int?
+    /// How many chunks may run at once.
+    package var maxParallel: Int?
+    /// The array stops when this many members have failed or were lost.
+    package var maxFailures: Int?
+
+    enum CodingKeys: String, CodingKey, CaseIterable {
+        case indices, entries, chunk
+        case maxParallel = "max_parallel"
+        case maxFailures = "max_failures"
+
+        /// The name in an error.
+        var field: String { "array.\(rawValue)" }
+    }
+
+    /// Makes a view.
+    package init(
+        indices: String, entries: TreeView? = nil, chunk: Int? = nil, maxParallel: Int? = nil,
+        maxFailures: Int? = nil
+    ) {
+        self.indices = indices
+        self.entries = entries
+        self.chunk = chunk
+        self.maxParallel = maxParallel
+        self.maxFailures = maxFailures
+    }
+
+    /// Shows an array without the digest, which would give access to all entries.
+    init(_ array: ArraySpec) {
+        self.init(
+            indices: array.indices.description, entries: array.entries.map { TreeView($0) },
+            chunk: array.chunkSize, maxParallel: array.parallelMax, maxFailures: array.failuresMax)
+        entries?.digest = nil
+    }
+
+    /// Validates the view and converts it.
+    package func array() throws(InvalidInput) -> ArraySpec {
+        let ranges = try IndexRanges(indices)
+        if let suffix = ranges.parallelMax, let maxParallel, suffix != maxParallel {
+            throw InvalidInput(
+                field: CodingKeys.maxParallel.field,
+                "\(maxParallel) differs from the %\(suffix) after the indices; omit one of them")
+        }
+        var array = ArraySpec(indices: ranges.indices, entries: try entries?.tree())
+        try Self.set(&array.chunkSize, .chunk, to: chunk, in: ArraySpec.chunkSizes)
+        try Self.set(
+            &array.parallelMax, .maxParallel, to: maxParallel ?? ranges.parallelMax,
+            in: ArraySpec.parallelLimits)
+        try Self.set(&array.failuresMax, .maxFailures, to: maxFailures, in: ArraySpec.failureLimits)
+        guard array.chunkCount <= ArraySpec.chunkCountMax else {
+            let least = (array.indices.count - 1) / ArraySpec.chunkCountMax + 1
+            throw InvalidInput(
+                field: CodingKeys.chunk.field,
+                "\(array.indices.count) members make more than \(ArraySpec.chunkCountMax) chunks; "
+                    + "use a chunk size of \(least) or more")
+        }
+        try Self.checkEntries(of: array)
+        return array
+    }
+
+    private static func set(
+        _ value: inout Int, _ key: CodingKeys, to wanted: Int?, in range: ClosedRange<Int>
+    ) throws(InvalidInput) {
+        guard let wanted else { return }
+        guard range.contains(wanted) else {
+            throw InvalidInput(
+                field: key.field,
+                "\(wanted) is out of range; use \(range.lowerBound) to \(range.upperBound)")
+        }
+        value = wanted
+    }
+
+    private static func checkEntries(of array: ArraySpec) throws(InvalidInput) {
+        guard let entries = array.entries, let last = array.indices.last else { return }
+        guard array.indices.first != 0 else {
+            throw InvalidInput("index 0 has no entry; entries are numbered from 1")
+        }
+        guard (Int(last) - 1) / ArrayEntries.pageSize < entries.entryCount else {
+            throw InvalidInput("index \(last) is beyond the last entry; use a smaller range")
+        }
+    }
+}
+
+extension ArrayView: KnownFields {
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
+    /// Those with fields of their own.
+    package static var parts: [String: any KnownFields.Type] { ["entries": TreeView.self] }
+}
+
+extension OptionType<ArrayView, ArraySpec> {
+    /// An object in JSON, with no flag: `client run` builds it from several.
+    static let array = Self(
+        schema: [##""$ref": "#/components/schemas/ArraySpec""##],
+        parse: { ArrayView(indices: $0[0]) }, format: { _ in [] },
+        read: { (view) throws(InvalidInput) in try view.array() }, show: { ArrayView($0) })
+}

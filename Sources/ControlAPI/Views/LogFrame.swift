@@ -1,0 +1,50 @@
+package import Foundation
+
+/// One line of a followed log.
+package struct LogFrame: Codable, Hashable, Sendable {
+    /// `stdout` or `stderr`; `nil` in the last frame.
+    package var stream: String?
+    /// When the output was read from the program.
+    package var time: String?
+    /// The output, in base 64.
+    package var data: Data?
+    /// Where to go on after this frame: what `from` takes.
+    package var cursor: String?
+    /// The task as it ended; in the last frame alone.
+    package var end: TaskView?
+    /// What a reader should know about the output that follows, in words for a person.
+    package var notice: String?
+    /// Whether output is missing between the frame before and the next one, or may be.
+    package var hasGap: Bool?
+    /// Whether the output that follows is that of a later attempt.
+    package var isNewAttempt: Bool?
+    /// Whether all that `until`, `tail` or `attempt` asked for was sent; in the last frame alone.
+    package var isPast: Bool?
+    /// The index of the member that the frame is about, in the log of an array.
+    package var member: UInt32?
+    /// How that member ended; it follows all its output.
+    package var memberEnd: MemberEndView?
+    /// The number of a chunk, once all its members were sent.
+    package var chunkEnd: Int?
+
+    /// Makes a frame.
+    package init(
+        stream: String? = nil, time: String? = nil, data: Data? = nil, cursor: String? = nil,
+        end: TaskView? = nil, notice: String? = nil, hasGap: Bool? = nil,
+        isNewAttempt: Bool? = nil, isPast: Bool? = nil, member: UInt32? = nil,
+        memberEnd: MemberEndView? = nil, chunkEnd: Int? = nil
+    ) {
+        self.member = member
+        self.memberEnd = memberEnd
+        self.chunkEnd = chunkEnd
+        self.notice = notice
+        self.hasGap = hasGap
+        self.isNewAttempt = isNewAttempt
+        self.isPast = isPast
+        self.stream = stream
+        self.time = time
+        self.data = data
+        self.cursor = cursor
+        self.end = end
+    }
+}

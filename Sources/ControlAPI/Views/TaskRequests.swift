@@ -1,0 +1,57 @@
+/// The body of `POST /v1/tasks/{id}/retry`, whose reply is a `SubmitReply`.
+package struct RetryRequest: Codable, Hashable, Sendable {
+    /// The new task's ID (UUID of version 7), if the client chose it so that it may ask again.
+    package var id: String?
+    /// How many disks must hold the new task, as in a submission.
+    package var ack: String?
+
+    /// Makes a request.
+    package init(id: String? = nil, ack: String? = nil) {
+        self.id = id
+        self.ack = ack
+    }
+}
+
+/// The body of `POST /v1/tasks/cancel`; it needs a name or a label.
+package struct CancelRequest: Codable, Hashable, Sendable {
+    /// Any of these names.
+    package var names: [String]?
+    /// All of these labels: `KEY=VALUE`, or `KEY` whatever its value.
+    package var labels: [String]?
+
+    /// The most names, and the most labels, in one request; each is compared with every open task.
+    package static let countMax = 1_024
+
+    /// Makes a request.
+    package init(names: [String]? = nil, labels: [String]? = nil) {
+        self.names = names
+        self.labels = labels
+    }
+}
+
+/// One line of the reply to `POST /v1/tasks/cancel`; the last one has `count` or `error`.
+package struct CancelFrame: Codable, Hashable, Sendable {
+    /// Some of the tasks that were canceled.
+    package var ids: [String]?
+    /// How many tasks were canceled.
+    package var count: Int?
+    /// Why the request failed.
+    package var error: String?
+
+    /// Makes a line.
+    package init(ids: [String]? = nil, count: Int? = nil, error: String? = nil) {
+        self.ids = ids
+        self.count = count
+        self.error = error
+    }
+}
+
+extension RetryRequest: KnownFields {
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { ["id", "ack"] }
+}
+
+extension CancelRequest: KnownFields {
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { ["names", "labels"] }
+}
