@@ -23,6 +23,12 @@ extension RaftEngine {
             }
         }
     }
+
+    /// The content of a committed entry; `nil` when it is not committed, or no longer in the log.
+    package func committedContent(at index: UInt64) -> RaftEntry.Content? {
+        guard index >= firstIndex, index <= commitIndex else { return nil }
+        return log.entry(at: index)?.content
+    }
 }
 
 extension RaftEntry {
