@@ -64,7 +64,12 @@ package enum ArrayEntries {
     package static func location(of index: UInt32) -> (file: String, position: Int)? {
         guard index > 0 else { return nil }
         let (page, position) = Int(index - 1).quotientAndRemainder(dividingBy: pageSize)
-        return ("\(page)", position)
+        return (file(ofPage: page), position)
+    }
+
+    /// The name of a file, counted from 0: seven digits, so that a tree lists the files in order.
+    package static func file(ofPage page: Int) -> String {
+        String(String(10_000_000 + page).dropFirst())
     }
 }
 

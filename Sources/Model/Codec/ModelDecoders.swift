@@ -50,7 +50,26 @@ package enum ModelDecoders {
         ByteDecoder(text: "Model.PeerAddress, text") { PeerAddress($0)?.description },
         ByteDecoder(text: "Model.TaskID, text") { TaskID($0)?.description },
         ByteDecoder("Model.FrameSplitter", .unwritten, frames),
+        ByteDecoder("Model.ChunkLog", .unwritten, chunkLog),
     ]
+
+    /// The same events wherever the log is cut; the bytes are read as they are, and as records.
+    private static func chunkLog(_ bytes: [UInt8]) throws -> [UInt8] {
+        let framed = bytes.split(separator: 0).flatMap { ChunkLog.frame(Array($0)) }
+        let stream = bytes + framed
+        func events(cutEvery size: Int) -> [ChunkLog.Event] {
+            var log = ChunkLog(memberCount: 8)
+            return log.read(
+                stride(from: 0, to: stream.count, by: size).map {
+                    let part = Array(stream[$0...].prefix(size))
+                    return LogEntry(stream: .stdout, time: WallTime(milliseconds: 0), bytes: part)
+                })
+        }
+        let whole = events(cutEvery: max(stream.count, 1))
+        precondition(whole == events(cutEvery: 3), "events depend on where a log is cut")
+        if whole.isEmpty { throw CodecError.malformed }
+        return []
+    }
 
     /// The same frames, or the same failure, wherever the stream is cut.
     private static func frames(_ bytes: [UInt8]) throws -> [UInt8] {

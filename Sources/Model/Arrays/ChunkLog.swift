@@ -1,0 +1,121 @@
+/// Takes apart the log of a chunk with several members, as `magpie-chunk` frames it.
+///
+/// It reads the log piece by piece and holds at most one line. It finds gaps by itself: each line has
+/// a checksum, and each piece of output says how much the member has written before it.
+package struct ChunkLog: Sendable {
+    /// What the log says about a member, which is named by its position in the chunk.
+    package enum Event: Hashable, Sendable {
+        /// The member has started.
+        case started(position: Int, at: WallTime)
+        /// The member wrote these bytes; a reading can be resumed at the entry's `endOffset`.
+        case output(position: Int, LogEntry)
+        /// This much of the member's output is not in the log at this place.
+        case missing(position: Int, sizeBytes: UInt64)
+        /// The member's last event; after a gap it may follow events of later members.
+        case ended(position: Int, End)
+        /// An error message of the container runtime or of `magpie-chunk`.
+        case diagnostic(LogEntry)
+    }
+
+    /// How a member ended.
+    package struct End: Hashable, Sendable {
+        /// Why a member ended; the raw values are in the log.
+        package enum Cause: UInt8, Sendable {
+            /// It ended by itself, or could not be started.
+            case exited
+            /// It used up its run time.
+            case timedOut
+            /// It failed after the kernel killed one of its processes for lack of memory.
+            case outOfMemory
+            /// The chunk was stopped while it ran.
+            case stopped
+        }
+
+        /// Its exit code, or 128 plus the signal that ended it.
+        package var exitCode: Int32
+        /// Why it ended.
+        package var cause: Cause
+        /// When it started.
+        package var started: WallTime
+        /// When it ended.
+        package var ended: WallTime
+        /// How much it wrote to both streams.
+        package var outputSizeBytes: UInt64
+
+        /// Whether it ended by itself with exit code 0.
+        package var isSuccess: Bool { exitCode == 0 && cause == .exited }
+    }
+
+    /// The ends that were read so far, by position.
+    package private(set) var ends: [End?]
+    /// The latest member that has started, unless its end was read.
+    package private(set) var running: Int?
+
+    private var lines = ChunkLogLines()
+    /// How much of each member's output was reported, as read or as missing.
+    private var reportedSizes: [UInt64]
+    /// Members below this position ran before the reading began, so they miss nothing.
+    private var firstExpected: Int?
+
+    /// Prepares to read a log.
+    ///
+    /// - Parameters:
+    ///   - memberCount: The size of the chunk.
+    ///   - isResumed: Whether the reading skips the beginning on purpose, which is then not missing.
+    package init(memberCount: Int, isResumed: Bool = false) {
+        ends = Array(repeating: nil, count: memberCount)
+        reportedSizes = Array(repeating: 0, count: memberCount)
+        firstExpected = isResumed ? nil : 0
+    }
+
+    /// Reads the next entries of the container's log.
+    package mutating func read(_ entries: [LogEntry]) -> [Event] {
+        var events: [Event] = []
+        for entry in entries {
+            guard entry.stream == .stdout else {
+                events.append(.diagnostic(entry))
+                continue
+            }
+            for line in lines.read(entry.bytes) {
+                for record in ChunkLogRecord.all(in: line, endOffset: entry.endOffset)
+                where record.position < ends.count && ends[record.position] == nil {
+                    apply(record, &events)
+                }
+            }
+        }
+        return events
+    }
+
+    /// The line in which `magpie-chunk` would write some records.
+    package static func frame(_ records: [UInt8]) -> [UInt8] { ChunkLogLines.line(of: records) }
+
+    private mutating func apply(_ record: ChunkLogRecord, _ events: inout [Event]) {
+        let position = record.position
+        switch record.content {
+        case .start(let time):
+            firstExpected = firstExpected ?? position
+            running = position
+            events.append(.started(position: position, at: time))
+        case .output(let entry, let offset):
+            guard offset >= reportedSizes[position] else { return }
+            skip(to: offset, of: position, &events)
+            firstExpected = firstExpected ?? position
+            running = position
+            reportedSizes[position] += UInt64(entry.bytes.count)
+            events.append(.output(position: position, entry))
+        case .end(let end):
+            skip(to: end.outputSizeBytes, of: position, &events)
+            ends[position] = end
+            if running == position { running = nil }
+            events.append(.ended(position: position, end))
+        }
+    }
+
+    private mutating func skip(to offset: UInt64, of position: Int, _ events: inout [Event]) {
+        guard offset > reportedSizes[position] else { return }
+        if let firstExpected, position >= firstExpected {
+            events.append(.missing(position: position, sizeBytes: offset - reportedSizes[position]))
+        }
+        reportedSizes[position] = offset
+    }
+}

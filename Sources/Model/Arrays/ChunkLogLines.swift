@@ -1,0 +1,71 @@
+/// Finds the intact lines in what `magpie-chunk` wrote; `Sources/Chunk/frames.c` is the writer.
+///
+/// A line is a mark, escaped records, eight hex digits of their FNV-1a hash, and a newline. Neither
+/// mark nor newline occurs inside it, so output cannot imitate a line.
+struct ChunkLogLines: Sendable {
+    /// The line so far, without its mark; `nil` between lines.
+    private var open: [UInt8]?
+
+    /// More than the longest line that is written; a longer one is dropped.
+    private static let sizeBytesMax = 32 << 10
+    private static let hashDigitCount = 8
+    private static var mark: UInt8 { 0x1E }
+    private static var newline: UInt8 { 0x0A }
+    /// Stands for a newline of the output.
+    private static var innerNewline: UInt8 { 0x1F }
+    /// Precedes itself, `mark` or `innerNewline`, with `escapedBit` set in that byte.
+    private static var escape: UInt8 { 0x1D }
+    private static var escapedBit: UInt8 { 0x40 }
+
+    /// Takes the next bytes; returns the records of each intact line that they complete.
+    mutating func read(_ bytes: [UInt8]) -> [[UInt8]] {
+        var whole: [[UInt8]] = []
+        var rest = bytes[...]
+        while true {
+            let end = rest.firstIndex { $0 == Self.mark || $0 == Self.newline }
+            open?.append(contentsOf: rest[..<(end ?? rest.endIndex)])
+            if open?.count ?? 0 > Self.sizeBytesMax { open = nil }
+            guard let end else { return whole }
+            if rest[end] == Self.mark {
+                open = []
+            } else if let line = open.take(), let records = Self.records(in: line) {
+                whole.append(records)
+            }
+            rest = rest[(end + 1)...]
+        }
+    }
+
+    static func line(of records: [UInt8]) -> [UInt8] {
+        var escaped: [UInt8] = []
+        for byte in records {
+            switch byte {
+            case newline: escaped.append(innerNewline)
+            case escape, mark, innerNewline: escaped += [escape, byte | escapedBit]
+            default: escaped.append(byte)
+            }
+        }
+        return [mark] + escaped + hash(of: escaped[...]) + [newline]
+    }
+
+    private static func records(in line: [UInt8]) -> [UInt8]? {
+        let escaped = line.dropLast(hashDigitCount)
+        guard line.suffix(hashDigitCount).elementsEqual(hash(of: escaped)) else { return nil }
+        return [UInt8](unsafeUninitializedCapacity: escaped.count) { records, count in
+            var flipped: UInt8 = 0
+            count = 0
+            for byte in escaped {
+                if byte != escape {
+                    records[count] = byte == innerNewline ? newline : byte ^ flipped
+                    count += 1
+                }
+                flipped = byte == escape ? escapedBit : 0
+            }
+        }
+    }
+
+    private static func hash(of bytes: ArraySlice<UInt8>) -> [UInt8] {
+        var hash: UInt32 = 0x811C_9DC5
+        for byte in bytes { hash = (hash ^ UInt32(byte)) &* 0x0100_0193 }
+        return Array(String(UInt64(hash) | 1 << 32, radix: 16).utf8.dropFirst())
+    }
+}
