@@ -16,6 +16,9 @@ extension LockNode {
     /// Whether the session holds a claim, as far as this node was told.
     package var hasClaims: Bool { client.hasClaims }
 
+    /// How many operations wait behind the request that is in flight.
+    package var queuedCount: Int { client.requests.waitingCount }
+
     // MARK: Voters
 
     /// The voters as far as this node knows, sorted.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ControlAPI
+import Model
 import NIOHTTP1
 
 extension Connection {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ControlAPI
+import Model
 
 /// Options that select tasks by name or label.
 struct TaskSelector: ParsableArguments {

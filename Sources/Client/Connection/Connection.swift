@@ -3,6 +3,7 @@ import ControlAPI
 import FileTrees
 import Foundation
 import Glibc
+import Model
 import NIOCore
 import NIOHTTP1
 import NIOPosix

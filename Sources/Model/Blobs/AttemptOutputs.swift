@@ -11,6 +11,8 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var failure: String?
     /// The members of a chunk that did not succeed; `nil` when none failed, or that is not known.
     package var failedMembers: MemberBitmap?
+    /// Whether there may be output that `log` lacks, because it could not be stored.
+    package var isLogUnstored = false
 
     /// How much of `failure` a reason carries.
     package static let failureSizeBytesMax = 160
@@ -24,7 +26,7 @@ package struct AttemptOutputs: Hashable, Sendable {
 
     /// Whether there is nothing to record.
     package var isEmpty: Bool {
-        files == nil && log == nil && failure == nil && failedMembers == nil
+        files == nil && log == nil && failure == nil && failedMembers == nil && !isLogUnstored
     }
 
     /// The stored trees.
@@ -37,6 +39,7 @@ package struct AttemptOutputs: Hashable, Sendable {
         var fields: [String] = []
         if let files { fields.append("f" + Self.field(files)) }
         if let log { fields.append("l" + Self.field(log)) }
+        if isLogUnstored { fields.append("u") }
         if let failedMembers { fields.append("m" + failedMembers.text) }
         if let failure { fields.append("e" + Self.plain(failure, max: Self.failureSizeBytesMax)) }
         let suffix = fields.map { "\0" + $0 }.joined()
@@ -52,6 +55,7 @@ package struct AttemptOutputs: Hashable, Sendable {
             switch field.first {
             case UInt8(ascii: "f"): outputs.files = tree(content)
             case UInt8(ascii: "l"): outputs.log = tree(content)
+            case UInt8(ascii: "u"): outputs.isLogUnstored = true
             case UInt8(ascii: "m"): outputs.failedMembers = MemberBitmap(text: content)
             case UInt8(ascii: "e"): outputs.failure = String(decoding: content, as: UTF8.self)
             default: continue

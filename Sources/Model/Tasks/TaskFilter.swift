@@ -22,24 +22,13 @@ package struct TaskFilter: Hashable, Sendable {
     package func contains(name: String?, labels: [String]) -> Bool {
         guard names.isEmpty || name.map({ names.contains($0) }) ?? false else { return false }
         return self.labels.allSatisfy { wanted in
-            wanted.keyAndValue != nil
-                ? labels.contains(wanted) : labels.contains { $0.keyAndValue?.key == wanted }
+            wanted.utf8.contains(UInt8(ascii: "="))
+                ? labels.contains(wanted) : labels.contains { TaskFilter.key(of: $0) == wanted }
         }
     }
 
-    /// Whether a task can have this name: letters, digits, `_`, `.` and `-`, the first a letter or digit.
-    static func isName(_ text: String) -> Bool {
-        func isPlain(_ byte: UInt8) -> Bool {
-            (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte)
-                || (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 32)
-        }
-        return text.utf8.count <= nameSizeBytesMax && (text.utf8.first.map(isPlain) ?? false)
-            && text.utf8.allSatisfy { isPlain($0) || [0x5F, 0x2E, 0x2D].contains($0) }
-    }
-
-    /// Whether a task can have this label.
-    static func isLabel(_ text: String) -> Bool {
-        text.utf8.count <= labelSizeBytesMax && text.isAssignment
-            && !text.unicodeScalars.contains { $0.value < 0x20 || $0.value == 0x7F }
+    private static func key(of label: String) -> String? {
+        label.utf8.firstIndex(of: UInt8(ascii: "="))
+            .map { String(decoding: label.utf8[..<$0], as: UTF8.self) }
     }
 }
