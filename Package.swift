@@ -74,6 +74,11 @@ let withoutSwiftRuntime: [LinkerSetting] = [
     ])
 ]
 
+/// Links a C program so that it loads nothing at all, and runs in any container.
+let withoutLibraries: [LinkerSetting] = [
+    .unsafeFlags(["-nostartfiles", "-static-executable", "-use-ld=lld"])
+]
+
 /// A program that consists of a library's command line.
 ///
 /// Apart from the library, because all that is linked with it, tests too, would take the settings over.
@@ -90,6 +95,7 @@ let package = Package(
         .executable(name: "client", targets: ["ClientProgram"]),
         .executable(name: "magpie-launch", targets: ["Launcher"]),
         .executable(name: "magpie-guard", targets: ["Guard"]),
+        .executable(name: "magpie-chunk", targets: ["Chunk"]),
         .executable(name: "simulate", targets: ["SimulateProgram"]),
         .executable(name: "benchmarks", targets: ["Benchmarks"]),
     ],
@@ -118,6 +124,7 @@ let package = Package(
         .target(name: "CShims"),
         .executableTarget(name: "Launcher", linkerSettings: withoutSwiftRuntime),
         .executableTarget(name: "Guard", linkerSettings: withoutSwiftRuntime),
+        .executableTarget(name: "Chunk", linkerSettings: withoutLibraries),
 
         // The pure core: no I/O, no clock, no system randomness (Tests/ArchitectureTests).
         core("Model"),

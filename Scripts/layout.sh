@@ -35,7 +35,7 @@ lay_out_help() {
 
 # lay_out PROGRAMS PREFIX DIRECTORY: writes into DIRECTORY the files that will be used from PREFIX.
 #
-# The daemon looks for its two helpers beside its own executable, so all four share one directory.
+# The daemon looks for its helpers beside its own executable, so all programs share one directory.
 lay_out() {
     local programs=$1 prefix=$2 directory=$3 program unit
     install -d -m 755 "$directory"/{bin,lib/magpie,lib/systemd/system,share/doc/magpie}

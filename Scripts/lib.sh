@@ -20,7 +20,7 @@ MAGPIE_TEST_COMPILERS=(g++:g++)
 [ "$(uname -m)" != x86_64 ] || MAGPIE_TEST_COMPILERS+=(gcc-multilib)
 
 # The programs that are installed on a node.
-MAGPIE_PROGRAMS=(daemon client magpie-launch magpie-guard)
+MAGPIE_PROGRAMS=(daemon client magpie-launch magpie-guard magpie-chunk)
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 

@@ -1,0 +1,199 @@
+// Runs the members of an array's chunk one after another, inside the chunk's container.
+//
+//     magpie-chunk MEMBERS PROGRAM ARGS…
+//
+// MEMBERS is a file of settings, indices and entries (members.c). The members' output and results go
+// to standard output in frames (frames.c). A single member replaces this process and gets no frames.
+//
+// Signals from the daemon go to the current member, and after the stop signal no member starts. The
+// exit code is 0 if all members succeeded, 128 plus the signal if the chunk was stopped, 125 after an
+// error of this program, and otherwise 1.
+//
+// The program is linked statically, since an image need not have a C library.
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "frames.h"
+#include "members.h"
+#include "process.h"
+#include "system.h"
+
+struct member {
+    pid_t process;
+    int code;  // -1 while it runs
+    enum cause cause;
+    uint64_t stop_at, kill_at;
+    int pipes[2][2];  // of standard output and standard error
+};
+
+static struct settings settings;
+static int signals;
+static bool is_stopped;
+static uint64_t memory_kills;
+
+static void take_over_signals(void) {
+    sigset_t all, before;
+    sigfillset(&all);
+    signal(SIGCHLD, SIG_DFL);
+    sigprocmask(SIG_BLOCK, &all, &before);
+    prepare_programs(&before);
+    signals = signalfd(-1, &all, SFD_NONBLOCK | SFD_CLOEXEC);
+    if (signals < 0) die("receive signals");
+}
+
+// Reaps the member if it has ended, and its orphans.
+static void reap(struct member *member) {
+    int status;
+    for (pid_t child; member->code < 0 && (child = waitpid(-1, &status, WNOHANG)) > 0;)
+        if (child == member->process)
+            member->code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+// Handles the pending signals; `member` is NULL between members.
+static void handle_signals(struct member *member) {
+    struct signalfd_siginfo received[16];
+    ssize_t size = read(signals, received, sizeof received);
+    if (member != NULL) reap(member);
+    for (int index = 0; index < size / (ssize_t)sizeof *received; index++) {
+        int number = (int)received[index].ssi_signo;
+        // The daemon is outside the container, where senders have no ID. Members are not heard.
+        pid_t sender = (pid_t)received[index].ssi_pid;
+        if (sender != 0 && sender != getppid()) continue;
+        if (number == settings.stop_signal) is_stopped = true;
+        if (member == NULL || member->code >= 0) continue;
+        kill(member->process, number);
+        if (number != settings.stop_signal) continue;
+        if (member->cause == cause_exited) member->cause = cause_stopped;
+        // The whole container is killed if the member outlasts the grace period.
+        log_summary();
+    }
+}
+
+// Sends the signals that the member's timeout calls for; returns when the next one is due.
+static uint64_t enforce_timeout(struct member *member) {
+    uint64_t now = now_ms();
+    // It may have ended in time while this process waited for the log.
+    if (now >= member->stop_at) reap(member);
+    if (member->code >= 0) return now;
+    if (now >= member->stop_at) {
+        kill(member->process, settings.stop_signal);
+        if (member->cause == cause_exited) member->cause = cause_timed_out;
+        member->stop_at = UINT64_MAX;
+        member->kill_at = now + settings.grace_ms;
+    } else if (now >= member->kill_at) {
+        kill(member->process, SIGKILL);
+        member->kill_at = UINT64_MAX;
+    }
+    return member->stop_at < member->kill_at ? member->stop_at : member->kill_at;
+}
+
+// Logs what one read of a pipe gives; returns how much that was.
+static int forward(const struct member *member, int which) {
+    static char bytes[output_size_max];
+    ssize_t size = read(member->pipes[which][0], bytes, sizeof bytes);
+    if (size <= 0) return 0;
+    log_output(which == 0 ? stream_output : stream_errors, bytes, (size_t)size);
+    return (int)size;
+}
+
+static void supervise(struct member *member) {
+    while (member->code < 0) {
+        uint64_t signal_due = enforce_timeout(member), flush_due = log_flush_if_due();
+        uint64_t due = signal_due < flush_due ? signal_due : flush_due, now = now_ms();
+        int wait_ms = due <= now ? 0 : due - now > INT_MAX ? INT_MAX : (int)(due - now);
+        struct pollfd polled[] = {
+            {member->pipes[0][0], POLLIN, 0}, {member->pipes[1][0], POLLIN, 0}, {signals, POLLIN, 0}};
+        if (poll(polled, 3, wait_ms) < 0 && errno != EINTR) die("wait for a member");
+        for (int which = 0; which < 2; which++)
+            if (polled[which].revents != 0) forward(member, which);
+        if (polled[2].revents != 0) handle_signals(member);
+    }
+}
+
+// Each member has new pipes, so that nothing of an earlier one can write into its output.
+//
+// This process holds the writing ends too, so that the member's exit wakes it only once.
+static void open_pipes(struct member *member) {
+    for (int which = 0; which < 2; which++) {
+        if (pipe2(member->pipes[which], O_CLOEXEC) != 0) die("create a pipe");
+        fcntl(member->pipes[which][0], F_SETFL, O_NONBLOCK);
+        // A member that changes its user can still open /dev/stdout.
+        fchmod(member->pipes[which][1], 0666);
+    }
+}
+
+// Logs what is in the pipes at this moment, and closes them.
+static void close_pipes(const struct member *member) {
+    for (int which = 0; which < 2; which++) {
+        int left = 0;
+        ioctl(member->pipes[which][0], FIONREAD, &left);
+        for (int size; left > 0 && (size = forward(member, which)) > 0;) left -= size;
+        close(member->pipes[which][0]);
+        close(member->pipes[which][1]);
+    }
+}
+
+// Runs the current member to its end; returns whether it succeeded.
+static bool run_member(char **command) {
+    struct member member = {.code = -1, .stop_at = UINT64_MAX, .kill_at = UINT64_MAX};
+    struct failure failure;
+    open_pipes(&member);
+    log_start();
+    if (settings.timeout_ms > 0) member.stop_at = now_ms() + settings.timeout_ms;
+    member.process = start_program(command, member.pipes[0][1], member.pipes[1][1], &failure);
+    if (member.process < 0) {
+        log_output(stream_errors, failure.message, strlen(failure.message));
+        member.code = failure.code;
+    } else {
+        supervise(&member);
+        end_leftovers(member.process);
+    }
+    close_pipes(&member);
+    uint64_t kills_before = memory_kills;
+    memory_kills = memory_kill_count();
+    if (member.code != 0 && member.cause == cause_exited && memory_kills > kills_before)
+        member.cause = cause_out_of_memory;
+    log_end(member.code, member.cause);
+    return member.code == 0 && member.cause == cause_exited;
+}
+
+static int run_members(char **command) {
+    take_over_signals();
+    memory_kills = memory_kill_count();
+    int success_count = 0;
+    for (int position = 0; position < settings.member_count; position++) {
+        handle_signals(NULL);
+        if (is_stopped) break;
+        next_member();
+        success_count += run_member(command);
+    }
+    log_summary();
+    if (success_count == settings.member_count) return 0;
+    return is_stopped ? 128 + settings.stop_signal : 1;
+}
+
+int main(int argc, char **argv) {
+    if (argc < 3) {
+        fputs("usage: magpie-chunk MEMBERS PROGRAM ARGS...\n", stderr);
+        return 125;
+    }
+    char **command = argv + 2;
+    settings = open_members(argv[1], command);
+    if (settings.member_count > 1) return run_members(command);
+    struct failure failure;
+    next_member();
+    become_program(command, &failure);
+    fputs(failure.message, stderr);
+    return failure.code;
+}
