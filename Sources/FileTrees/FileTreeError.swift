@@ -59,7 +59,7 @@ package struct FileTreeError: Error, Hashable, Sendable, CustomStringConvertible
     }
 
     /// A name in quotes, without control characters, and shortened in the middle if it is long.
-    static func quoted(_ name: String) -> String {
+    package static func quoted(_ name: String) -> String {
         var scalars = Array(name.unicodeScalars)
         if scalars.count > 300 {
             scalars.replaceSubrange(150..<scalars.count - 150, with: "...".unicodeScalars)

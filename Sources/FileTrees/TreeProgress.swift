@@ -1,3 +1,5 @@
+package import Model
+
 /// How much of a tree has been handled.
 package struct TreeProgress: Hashable, Sendable {
     /// The uncompressed bytes of its files, including those that the upload cache supplied.
@@ -7,6 +9,11 @@ package struct TreeProgress: Hashable, Sendable {
 
     /// Starts at zero.
     package init() {}
+
+    /// All of a tree.
+    package init(_ tree: FileTree) {
+        (sizeBytes, entryCount) = (tree.sizeBytes, tree.entryCount)
+    }
 }
 
 /// Counts entries and bytes, reports them, and stops the work when the caller cancels.

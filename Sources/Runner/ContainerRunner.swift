@@ -24,6 +24,7 @@ package final class ContainerRunner: @unchecked Sendable {
     /// The images of this node.
     package let images: ImageStore
     let workInputs: WorkInputs
+    let chunks: ChunkStager
     let workFolders: WorkFolders
     let workOutputs: WorkOutputs
     let logPacker: LogPacker
@@ -107,6 +108,7 @@ package final class ContainerRunner: @unchecked Sendable {
         let store = self.images.blobs
         let storing = LargeJobLimit()
         workInputs = WorkInputs(blobs: store, dataDirectory: data)
+        chunks = ChunkStager(blobs: store, program: configuration.chunkProgram)
         workFolders = try WorkFolders(configuration)
         workOutputs = WorkOutputs(
             blobs: store, folders: workFolders, limit: storing, dataDirectory: data)

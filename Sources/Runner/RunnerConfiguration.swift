@@ -16,6 +16,8 @@ package struct RunnerConfiguration: Sendable {
     package var launcher: String
     /// The process that ends containers when the node's lease ends.
     package var guardProgram: String
+    /// The program that runs the members of a chunk; a node without it leaves such chunks to others.
+    package var chunkProgram = try? Programs.own("magpie-chunk")
     /// The seccomp profile, in the format of containers-common.
     package var seccompProfile: String
     /// A directory that takes the place of the host's root file system.
@@ -52,6 +54,8 @@ package struct RunnerConfiguration: Sendable {
     package static let logSegmentsMax = 4
     /// How large the log of one task grows unless the operator says otherwise, in bytes.
     package static let logSizeBytesUsual: UInt64 = 40 << 20
+    /// How large the log that a chunk's members share grows, unless one task's may be larger.
+    static let chunkLogSizeBytesMax: UInt64 = 1 << 30
     /// The smallest bound that an operator can set for a log, in bytes.
     package static let logSizeBytesMin: UInt64 = 256 << 10
     /// How much of the disk must be free for logs that are larger than usual, in bytes: several times
@@ -81,6 +85,12 @@ package struct RunnerConfiguration: Sendable {
                     + "golang-github-containers-common")
         }
         runDirectory = RunnerConfiguration.runDirectory(for: dataDirectory)
+    }
+
+    /// How much of a log is kept, in bytes: a task's share for each member, within a bound.
+    func logSizeBytesMax(memberCount: Int?) -> UInt64 {
+        let shares = min(logSizeBytesMax, Self.chunkLogSizeBytesMax) * UInt64(memberCount ?? 1)
+        return max(logSizeBytesMax, min(shares, Self.chunkLogSizeBytesMax))
     }
 
     /// How large one segment of a log grows before it is rotated, in bytes.

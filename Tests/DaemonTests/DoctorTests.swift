@@ -7,7 +7,7 @@ import Testing
 @Suite struct DoctorTests {
     private var healthy: Doctor.Machine {
         Doctor.Machine(
-            programs: ["crun", "conmon", "magpie-launch", "magpie-guard"],
+            programs: ["crun", "conmon", "magpie-launch", "magpie-guard", "magpie-chunk"],
             hasSeccompProfile: true, cgroups: .v2, controllers: ["memory", "pids", "cpu"],
             countsSwap: true, limitsDisk: true)
     }
@@ -25,7 +25,7 @@ import Testing
     @Test func `what is missing is named`() {
         var machine = healthy
         machine.programs = ["runc", "magpie-launch"]
-        #expect(bad(machine) == ["error conmon", "error magpie-guard"])
+        #expect(bad(machine) == ["error conmon", "error magpie-guard", "warning magpie-chunk"])
         machine = healthy
         machine.programs.remove("crun")
         machine.hasSeccompProfile = false

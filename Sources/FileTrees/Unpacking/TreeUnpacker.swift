@@ -63,7 +63,7 @@ package enum TreeUnpacker {
 }
 
 extension ProgressMeter {
-    fileprivate mutating func add(_ piece: TreeReader.Piece) throws {
+    mutating func add(_ piece: TreeReader.Piece) throws {
         switch piece {
         case .entry: try add(entries: 1)
         case .content(let bytes, _): try add(bytes: bytes.count)

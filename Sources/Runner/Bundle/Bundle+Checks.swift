@@ -35,6 +35,7 @@ extension BundleWriter {
 
     /// Checks that the task's user can execute its program.
     func checkProgram(_ plan: ContainerPlan) throws(ContainerFailure) {
+        guard !plan.hasEntryAsProgram else { return }
         let spec = plan.spec
         try BundleWriter.find(
             spec.command.first ?? "", in: plan.tree, by: plan.account.user,
@@ -54,7 +55,7 @@ extension BundleWriter {
         path: [String]
     ) throws(ContainerFailure) {
         let present = candidates(for: program, at: directory, path: path).filter {
-            tree.entry($0) != nil
+            !program.isEmpty && tree.entry($0) != nil
         }
         guard let found = present.first else {
             throw ContainerFailure(

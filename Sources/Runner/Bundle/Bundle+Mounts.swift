@@ -28,6 +28,10 @@ extension BundleWriter {
                 mount(
                     volume.target, "bind", paths.volume(index), options + ["nosuid", "nodev"]))
         }
+        for (index, file) in plan.ownFiles.enumerated() {
+            let options = ["bind", "ro", "nosuid", "nodev"]
+            mounts.append(mount(file.target, "bind", paths.ownFile(index), options))
+        }
         return mounts
     }
 

@@ -12,6 +12,8 @@ struct BundleWriter {
 
     /// When the whole machine runs out of memory, tasks without a reservation are killed first.
     private static let unreservedOOMScore = 1_000
+    /// How much `magpie-chunk` adds to its own score for each member, so that it outlives them.
+    private static let memberOOMScoreLead = 100
 
     init(configuration: RunnerConfiguration, cgroups: Cgroups) throws(RunnerError) {
         self.configuration = configuration
@@ -146,7 +148,8 @@ struct BundleWriter {
             "capabilities": capabilities, "rlimits": rlimits(spec),
         ]
         if spec.unnamedLimits.contains(.memory) {
-            description["oomScoreAdj"] = BundleWriter.unreservedOOMScore
+            let lead = spec.chunk?.hasSeveralMembers == true ? BundleWriter.memberOOMScoreLead : 0
+            description["oomScoreAdj"] = BundleWriter.unreservedOOMScore - lead
         }
         if let size = spec.options.terminal {
             description["consoleSize"] = ["height": Int(size.rows), "width": Int(size.columns)]

@@ -1,3 +1,4 @@
+import Glibc
 import Model
 
 /// Where one container keeps its things.
@@ -40,6 +41,12 @@ struct ContainerPaths: Sendable {
     var lower: String { "\(bundle)/lower" }
     /// Where it pins a volume, counted from 0.
     func volume(_ index: Int) -> String { "\(bundle)/volume-\(index)" }
+    /// Where it pins one of the node's own files, counted from 0.
+    func ownFile(_ index: Int) -> String { "\(bundle)/file-\(index)" }
+    /// The list of a chunk's members; in the layer, since it may be too large for the run directory.
+    var memberFile: String { "\(layer)/members" }
+    /// Says how many members share the log, if several do.
+    var memberCountMark: String { "\(log)/members" }
     /// The task's `/work`; in the layer, so that the layer's disk limit and ID mapping apply.
     var work: WorkFolder { WorkFolder(directory: "\(layer)/files") }
     /// Where the launcher pins that folder; it exists only for a container that has one.
@@ -67,4 +74,16 @@ struct ContainerPaths: Sendable {
     var inputMark: String { "\(bundle)/input" }
     /// The number of the signal with which the image asks its program to end, if it names one.
     var stopSignalFile: String { "\(bundle)/stop-signal" }
+
+    /// How many members share the log; `nil` for the log of one program.
+    var memberCount: Int? {
+        Files.text(memberCountMark).flatMap { Int($0) }.flatMap {
+            ArraySpec.chunkSizes.contains($0) ? $0 : nil
+        }
+    }
+
+    /// The signal that asks the program to end: the task's own, its image's, or SIGTERM.
+    func stopSignal(chosen: Int32?) -> Int32 {
+        chosen ?? Files.text(stopSignalFile).flatMap { SignalName.number($0) } ?? SIGTERM
+    }
 }

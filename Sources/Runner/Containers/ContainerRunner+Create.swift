@@ -37,6 +37,10 @@ extension ContainerRunner {
             guard let staged = stageFiles(plan, paths) else { return }
             plan = staged
         }
+        if let chunk = wanted.chunk {
+            guard let staged = stageMembers(of: chunk, plan, paths) else { return }
+            plan = staged
+        }
         make(plan, paths, notes: notes)
     }
 

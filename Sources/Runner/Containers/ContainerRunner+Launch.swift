@@ -147,6 +147,9 @@ extension ContainerRunner {
         ]
         // After the overlay, which gives the layer the ID mapping of a task's own user namespace.
         if let source = plan.work?.source { arguments += ["--pin", source, paths.workPin] }
+        for (index, file) in plan.ownFiles.enumerated() {
+            arguments += ["--pin", file.source, paths.ownFile(index)]
+        }
         return arguments
     }
 

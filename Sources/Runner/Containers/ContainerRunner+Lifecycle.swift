@@ -51,8 +51,7 @@ extension ContainerRunner {
 
     /// Asks the program to end: by the task's own signal, by its image's, or by SIGTERM.
     func stop(_ id: ContainerID, _ signal: Int32?) {
-        let image = Files.text(ContainerPaths(id, configuration).stopSignalFile)
-        signalContainer(id, signal ?? image.flatMap { SignalName.number($0) } ?? SIGTERM)
+        signalContainer(id, ContainerPaths(id, configuration).stopSignal(chosen: signal))
     }
 
     /// Keeps why the node ends a container for as long as what is left of it; a program that has ended
@@ -115,6 +114,8 @@ extension ContainerRunner {
     func ranOutOfMemory(_ paths: ContainerPaths, code: Int32) -> Bool {
         // Without a group of its own the monitor sees what befalls others.
         guard code != 0, cgroups.isUsable else { return false }
+        // Members have their own verdicts in the log, unless `magpie-chunk` itself was killed.
+        guard code == 128 + SIGKILL || paths.memberCount == nil else { return false }
         return cgroups.outOfMemoryKills(in: paths.group) > 0
     }
 

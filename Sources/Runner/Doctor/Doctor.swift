@@ -67,7 +67,7 @@ package enum Doctor {
         var programs: Set<String> = []
         for name in ["crun", "runc", "conmon", "catatonit"]
         where (try? Programs.find(name, package: name)) != nil { programs.insert(name) }
-        for name in ["magpie-launch", "magpie-guard"]
+        for name in ["magpie-launch", "magpie-guard", "magpie-chunk"]
         where (try? Programs.own(name)) != nil { programs.insert(name) }
         return Machine(
             rootlessUser: rootlessUser(directory), programs: programs,
@@ -87,7 +87,7 @@ package enum Doctor {
                 program(
                     "magpie-guard", "kills containers when the lease expires",
                     "install it next to the daemon", machine),
-            ] + [profile(machine)]
+            ] + [chunkProgram(machine), profile(machine)]
             + (machine.rootlessUser == nil ? limits(machine) : rootlessLimits)
     }
 
@@ -116,6 +116,15 @@ package enum Doctor {
         machine.programs.contains(name)
             ? Finding(subject: name, level: .ok, message: use)
             : Finding(subject: name, level: .error, message: "missing (\(use)); \(remedy)")
+    }
+
+    private static func chunkProgram(_ machine: Machine) -> Finding {
+        let (name, use) = ("magpie-chunk", "runs arrays with --chunk")
+        return machine.programs.contains(name)
+            ? Finding(subject: name, level: .ok, message: use)
+            : Finding(
+                subject: name, level: .warning,
+                message: "missing (\(use)); install it next to the daemon")
     }
 
     private static func profile(_ machine: Machine) -> Finding {

@@ -152,7 +152,8 @@ extension ContainerRunner {
     /// What somebody has yet to read stays, as long as that has a bound of its own and the disk room.
     func trim(_ id: ContainerID) {
         guard !logPacker.isPacking(id) else { return }
-        let directory = ContainerPaths(id, configuration).log
+        let paths = ContainerPaths(id, configuration)
+        let directory = paths.log
         let reader = LogReader(directory: directory)
         let segments = reader.segments
         // The one that the monitor writes has its room beside the others, unless it has outgrown that.
@@ -163,12 +164,14 @@ extension ContainerRunner {
             let path = "\(directory)/\(reader.name(of: segment, in: segments))"
             return (segment: segment, path: path, sizeBytes: LogReader.size(of: path) ?? 0)
         }
+        let memberCount = paths.memberCount.flatMap { hasRoomForLargeLogs ? $0 : nil }
         let usual =
-            configuration.logSizeBytesMax - (isWritten ? configuration.logSegmentSizeBytesMax : 0)
+            configuration.logSizeBytesMax(memberCount: memberCount)
+            - (isWritten ? configuration.logSegmentSizeBytesMax : 0)
         var left = usual
         if let place = lock.withLock({ logFollowers.place(in: id, at: .now) }) {
             let unread = files.reduce(0) { $0 + ($1.segment < place.segment ? 0 : $1.sizeBytes) }
-            if unread > left, hasRoomForUnread {
+            if unread > left, hasRoomForLargeLogs {
                 left = max(left, min(unread, configuration.logUnreadSizeBytesMax))
             }
         }
@@ -186,8 +189,8 @@ extension ContainerRunner {
         }
     }
 
-    /// Whether the disk can hold output that is only kept until it was read.
-    private var hasRoomForUnread: Bool {
+    /// Whether the disk can hold more than a task's share: unread output, or that of many members.
+    private var hasRoomForLargeLogs: Bool {
         let left = DiskSpace(of: configuration.dataDirectory)?.sizeBytes ?? 0
         return left >= RunnerConfiguration.logRoomBytesMin
     }

@@ -26,7 +26,8 @@ final class EndedLogs: Sendable {
                 return nil
             }
             // What is beyond the usual size is trimmed once it was read.
-            let size = min(LogReader(directory: paths.log).sizeBytes, configuration.logSizeBytesMax)
+            let usual = configuration.logSizeBytesMax(memberCount: paths.memberCount)
+            let size = min(LogReader(directory: paths.log).sizeBytes, usual)
             return LogExpiry.Log(
                 id: id, ended: ended, sizeBytes: size,
                 isRedundant: size == 0 || Files.exists(paths.storedLogMark))

@@ -24,10 +24,10 @@ extension LogReader {
         return oldest
     }
 
-    /// The place `LogStart.newestSizeBytes` before the end, at the beginning of a record.
-    var placeOfNewest: LogCursor {
+    /// The place some bytes before the end, at the beginning of a record.
+    func place(bytesBeforeEnd: UInt64) -> LogCursor {
         let segments = self.segments
-        var left = LogStart.newestSizeBytes
+        var left = bytesBeforeEnd
         var oldest = LogCursor(segment: segments.current, offset: 0)
         for segment in (segments.rotated + [segments.current]).reversed() {
             let name = name(of: segment, in: segments)

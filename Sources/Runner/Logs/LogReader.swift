@@ -56,7 +56,7 @@ struct LogReader {
         case .lastLines(let count, let stream):
             return read(at: place(ofLastLines: count, of: stream), hasEnded)
         case .newest(let cursor):
-            return read(at: max(cursor, placeOfNewest), hasEnded)
+            return read(at: max(cursor, place(bytesBeforeEnd: LogStart.newestSizeBytes)), hasEnded)
         }
     }
 

@@ -2,7 +2,7 @@ import Model
 
 /// A task's spec, with everything that it names looked up on this node.
 struct ContainerPlan {
-    let spec: TaskSpec
+    var spec: TaskSpec
     /// The directory below the writable layer, with all links resolved.
     let lower: String
     /// The host's directories that are mounted read-only at their own paths.
@@ -10,10 +10,12 @@ struct ContainerPlan {
     /// The real source of each volume.
     let volumeSources: [String]
     /// The files as the task will see them, mounts included.
-    let tree: RootTree
+    var tree: RootTree
     let account: TaskAccount
     /// The mount at `/work`; `nil` for a task that runs without files.
     let work: RootTree.Mount?
+    /// Files of the node that are mounted read-only, after everything else.
+    var ownFiles: [(source: String, target: String)] = []
 
     /// The host name that the task sees.
     var hostname: String { spec.options.hostname ?? "magpie" }

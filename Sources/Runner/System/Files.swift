@@ -81,6 +81,13 @@ package enum Files {
         let descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw failure("write", path) }
         defer { close(descriptor) }
+        try write(bytes, to: descriptor, named: path)
+    }
+
+    /// Writes all bytes to an open file.
+    static func write(
+        _ bytes: [UInt8], to descriptor: Int32, named path: String
+    ) throws(RunnerError) {
         var written = 0
         while written < bytes.count {
             let count = bytes[written...].withUnsafeBytes {

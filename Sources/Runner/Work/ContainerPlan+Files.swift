@@ -13,7 +13,7 @@ extension ContainerPlan {
         guard let name = files.fallbackProgram, let word = wanted.command.first else { return spec }
         // An image's entrypoint comes before the task's command.
         let index = spec.command.count - wanted.command.count
-        guard !finds(word, asProgram: index == 0) else { return nil }
+        guard !finds(word, asProgram: index == 0) else { return files.imports.isEmpty ? nil : spec }
         let sent = "\(TaskFiles.directory)/\(name)"
         let isSame = word.utf8.contains(slash) && names(of: word, in: directory) == names(of: sent)
         if !isSame { spec.command[index] = sent }

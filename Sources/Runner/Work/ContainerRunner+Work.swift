@@ -21,6 +21,8 @@ extension ContainerRunner {
                 outputs = workOutputs.store(id, files)
             }
             outputs.log = log
+            outputs.isLogUnstored = log == nil && LogReader(directory: paths.log).sizeBytes > 0
+            outputs.failedMembers = failedMembers(paths)
             handler(outputs)
         }
     }
@@ -40,15 +42,21 @@ extension ContainerRunner {
     ///
     /// - Returns: The final plan; `nil` when the container has ended instead.
     func stageFiles(_ plan: ContainerPlan, _ paths: ContainerPaths) -> ContainerPlan? {
-        let id = paths.id
-        do {
+        staging(paths.id) {
             try limitLayer(plan.spec, paths)
             let quotaBytes = quota.isEnforced ? plan.spec.options.diskBytes : nil
-            try workInputs.fill(paths.work, for: plan, id: id, quotaBytes: quotaBytes)
+            try workInputs.fill(paths.work, for: plan, id: paths.id, quotaBytes: quotaBytes)
             // Links among the inputs decide where the mounts below /work end up.
             let plan = try checkedPlan(plan, paths)
             try paths.work.finish(plan)
             return plan
+        }
+    }
+
+    /// Runs a step that puts files in place for a container; ends the container if it fails.
+    func staging(_ id: ContainerID, _ step: () throws -> ContainerPlan) -> ContainerPlan? {
+        do {
+            return try step()
         } catch WorkInputs.Failure.task(let message) {
             fail(id, ContainerFailure(code: 125, message: message))
         } catch WorkInputs.Failure.declined(let reason) {

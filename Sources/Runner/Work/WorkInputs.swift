@@ -63,38 +63,79 @@ final class WorkInputs: Sendable {
     ) throws(Failure) {
         do {
             try folder.create(for: plan.account.user)
-            guard let inputs = plan.spec.files?.inputs else { return }
-            let reader = try blobs.reader(of: inputs.digest)
-            let tree = try TreeManifest(root: inputs.digest, from: reader).tree
-            try checkRoom(for: tree, quotaBytes: quotaBytes)
-            try unpack(tree, from: reader, into: folder, for: plan.account.user, id: id)
+            guard let files = plan.spec.files else { return }
+            var options = UnpackOptions()
+            options.owner = FileOwner(user: plan.account.user.user, group: plan.account.user.group)
+            options.baselinePath = folder.baseline
+            options.isCanceled = { [self] in isKilled.withLock { $0[id] == true } }
+            try limit.run { ticket in
+                var total = TreeProgress()
+                try unpack(files, into: folder, options: options) { size in
+                    try checkRoom(for: size, quotaBytes: quotaBytes)
+                    total.sizeBytes += size.sizeBytes
+                    total.entryCount += size.entryCount
+                    ticket.admit(total, isCanceled: options.isCanceled)
+                }
+            }
         } catch {
-            let failure = classify(error, in: folder, hasQuota: quotaBytes != nil)
+            let failure = classify(
+                error, "unpack the task's files", in: folder, hasQuota: quotaBytes != nil)
             // The node needs the space back before it can record the refusal.
             if case .declined = failure { Files.remove(folder.directory) }
             throw counted(failure, of: id.task)
         }
     }
 
-    private func unpack(
-        _ tree: FileTree, from reader: TreeReader, into folder: WorkFolder, for user: ProcessUser,
-        id: ContainerID
-    ) throws {
-        var options = UnpackOptions()
-        options.owner = FileOwner(user: user.user, group: user.group)
-        options.baselinePath = folder.baseline
-        options.isCanceled = { [self] in isKilled.withLock { $0[id] == true } }
-        var size = TreeProgress()
-        (size.sizeBytes, size.entryCount) = (tree.sizeBytes, tree.entryCount)
-        try limit.run { ticket in
-            ticket.admit(size, isCanceled: options.isCanceled)
-            try TreeUnpacker.unpack(
-                tree.digest, from: ReadAhead(reader), into: folder.root, options: options)
+    /// Runs another step that reads a task's inputs, and judges its errors as `fill` does.
+    func perform<Value>(
+        _ action: String, _ paths: ContainerPaths,
+        _ step: () throws -> Value
+    ) throws(Failure) -> Value {
+        do {
+            return try step()
+        } catch {
+            let hasQuota = Files.exists(paths.projectFile)
+            throw counted(
+                classify(error, action, in: paths.work, hasQuota: hasQuota), of: paths.id.task)
         }
     }
 
+    /// Unpacks the inputs, and then the imports over them; `admit` hears of each tree first.
+    private func unpack(
+        _ files: TaskFiles, into folder: WorkFolder, options: UnpackOptions,
+        admit: (TreeProgress) throws -> Void
+    ) throws {
+        if files.imports.isEmpty {
+            guard let inputs = files.inputs?.digest else { return }
+            let reader = try blobs.reader(of: inputs)
+            try admit(TreeProgress(try TreeManifest(root: inputs, from: reader).tree))
+            return try TreeUnpacker.unpack(
+                inputs, from: ReadAhead(reader), into: folder.root, options: options)
+        }
+        let layers = LayeredUnpacker(into: folder.root, options: options)
+        func add(_ tree: BlobDigest, below path: TreePath) throws -> Bool {
+            let reader = try blobs.reader(of: tree)
+            let manifest = try TreeManifest(root: tree, from: reader)
+            // For a small tree, a second thread costs more than it saves.
+            let isLarge = manifest.tree.sizeBytes > LargeJobLimit.smallSizeBytesMax
+            let source: any BlobSource = isLarge ? ReadAhead(reader) : reader
+            return try layers.add(manifest, below: path, from: source, admit: admit)
+        }
+        if let inputs = files.inputs { _ = try add(inputs.digest, below: .root) }
+        for imported in files.imports {
+            let path = try TreePath(imported.path)
+            let matchCount = try imported.trees.count { try add($0, below: path) }
+            guard matchCount > 0 || path.isRoot else {
+                throw Failure.task(
+                    "\(FileTreeError.quoted(imported.path)) is not among the outputs of task "
+                        + "\(imported.parent); check the path in --upload-from")
+            }
+        }
+        try layers.finish()
+    }
+
     /// Refuses before anything is written, so that other tasks never meet a full disk.
-    private func checkRoom(for tree: FileTree, quotaBytes: UInt64?) throws(Failure) {
+    private func checkRoom(for tree: TreeProgress, quotaBytes: UInt64?) throws(Failure) {
         if let quotaBytes, tree.sizeBytes > quotaBytes {
             throw .task(
                 "the task's files take \(tree.sizeBytes) bytes, more than its disk limit of "
@@ -115,9 +156,11 @@ final class WorkInputs: Sendable {
         }
     }
 
-    private func classify(_ error: any Error, in folder: WorkFolder, hasQuota: Bool) -> Failure {
+    private func classify(
+        _ error: any Error, _ action: String, in folder: WorkFolder, hasQuota: Bool
+    ) -> Failure {
         if let failure = error as? Failure { return failure }
-        let message = "could not unpack the task's files: \(folder.describe(error))"
+        let message = "could not \(action): \(folder.describe(error))"
         let isQuotaFull = hasQuota && DiskSpace(of: dataDirectory)?.isFull == false
         let noSpace: Failure = isQuotaFull ? .task(message + "; raise --disk") : .declined(message)
         if let error = error as? FileTreeError {

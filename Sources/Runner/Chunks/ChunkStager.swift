@@ -1,0 +1,63 @@
+import FileTrees
+import Glibc
+import Model
+
+/// Turns the plan of a chunk's command into the plan of the container that runs its members.
+struct ChunkStager: Sendable {
+    private let blobs: BlobStore
+    private let program: String?
+    private let entries = ArrayEntryReader()
+
+    init(blobs: BlobStore, program: String?) {
+        self.blobs = blobs
+        self.program = program
+    }
+
+    /// Reads the chunk's entries, and writes the list of members if one is needed; blocks.
+    ///
+    /// - Throws: `WorkInputs.Failure` when the node lacks `magpie-chunk`, and errors of store and disk.
+    func stage(
+        _ chunk: ChunkSpec, _ plan: ContainerPlan, _ paths: ContainerPaths
+    ) throws -> ContainerPlan {
+        if !chunk.hasSeveralMembers {
+            var entry: [UInt8]?
+            try members(of: chunk) { entry = $1 }
+            let text = entry.flatMap { String(validating: $0, as: UTF8.self) }
+            // The runtime's configuration is JSON, which cannot hold bytes that are not UTF-8.
+            if entry == nil || text != nil { return plan.runningMember(of: chunk, entry: text) }
+        }
+        let program = try usableProgram(for: plan)
+        let file = MemberFile(
+            chunk: chunk, stopSignal: paths.stopSignal(chosen: plan.spec.options.stopSignal),
+            grace: plan.spec.grace)
+        try file.write(to: paths.memberFile) { try members(of: chunk, $0) }
+        if chunk.hasSeveralMembers {
+            try Files.write(Array("\(chunk.indices.count)".utf8), to: paths.memberCountMark)
+        }
+        return plan.runningMembers(
+            of: chunk, program: program, memberFile: Files.realPath(paths.memberFile))
+    }
+
+    private func members(of chunk: ChunkSpec, _ body: (UInt32, [UInt8]?) throws -> Void) throws {
+        guard let tree = chunk.entries?.digest else {
+            for index in chunk.indices { try body(index, nil) }
+            return
+        }
+        try entries.read(chunk.indices, in: tree, from: blobs.reader(of: tree)) { try body($0, $1) }
+    }
+
+    /// The program's path without links. Without it the chunk is left to other nodes.
+    private func usableProgram(for plan: ContainerPlan) throws(WorkInputs.Failure) -> String {
+        var status = stat()
+        guard let program, stat(program, &status) == 0 else {
+            throw .declined(
+                "the node cannot run this chunk because magpie-chunk is missing; install it next "
+                    + "to the daemon, and restart the daemon")
+        }
+        let isOwner = plan.account.user.user == 0 && !plan.spec.options.hasUserNamespace
+        guard isOwner || status.st_mode & S_IXOTH != 0 else {
+            throw .declined("the task's user cannot execute \(program); run: chmod 755 \(program)")
+        }
+        return Files.realPath(program)
+    }
+}

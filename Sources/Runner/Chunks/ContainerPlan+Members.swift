@@ -1,0 +1,44 @@
+import Model
+
+/// How the members of a chunk change its container's command, environment and mounts.
+extension ContainerPlan {
+    /// Where the container has `magpie-chunk`: in `/dev`, which hides no file of an image.
+    static let chunkProgramTarget = "/dev/.magpie-chunk"
+    /// Where it has the list of members.
+    static let memberFileTarget = "/dev/.magpie-members"
+
+    /// Whether each member's entry names its program, so that there is none to check in advance.
+    var hasEntryAsProgram: Bool {
+        spec.chunk?.entries != nil && spec.command.first == ArrayEntries.placeholder
+    }
+
+    /// The container whose program is the chunk's only member.
+    func runningMember(of chunk: ChunkSpec, entry: String?) -> ContainerPlan {
+        var plan = self
+        var settings = ["MAGPIE_ARRAY_ID=\(chunk.array)", "MAGPIE_ARRAY_INDEX=\(chunk.indices[0])"]
+        if let entry {
+            settings.append("MAGPIE_ENTRY=\(entry)")
+            plan.spec.command = spec.command.map { $0 == ArrayEntries.placeholder ? entry : $0 }
+        }
+        plan.spec.environment = BundleWriter.merge(spec.environment, settings)
+        return plan
+    }
+
+    /// The container in which `magpie-chunk` runs the members; both paths are the host's, without links.
+    func runningMembers(of chunk: ChunkSpec, program: String, memberFile: String) -> ContainerPlan {
+        var plan = self
+        plan.spec.command = [Self.chunkProgramTarget, Self.memberFileTarget] + spec.command
+        plan.spec.environment = BundleWriter.merge(
+            spec.environment, ["MAGPIE_ARRAY_ID=\(chunk.array)"])
+        // The limit on processes is each member's, and `magpie-chunk` runs beside it.
+        if chunk.hasSeveralMembers, spec.pidsMax < Self.pidsMaxOfKernel { plan.spec.pidsMax += 1 }
+        plan.ownFiles = [(program, Self.chunkProgramTarget), (memberFile, Self.memberFileTarget)]
+        for file in plan.ownFiles {
+            plan.tree.mount(file.source, at: file.target, isReadOnly: true)
+        }
+        return plan
+    }
+
+    /// `PID_MAX_LIMIT`, above which a cgroup takes no limit.
+    private static let pidsMaxOfKernel: UInt32 = 4 << 20
+}

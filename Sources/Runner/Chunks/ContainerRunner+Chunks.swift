@@ -1,0 +1,48 @@
+import Model
+
+/// Chunks of arrays: their members go into the container, and the members' results come out of its log.
+extension ContainerRunner {
+    /// Has a container run a chunk's members; on the container's queue.
+    ///
+    /// - Returns: The final plan; `nil` when the container has ended instead.
+    func stageMembers(
+        of chunk: ChunkSpec, _ plan: ContainerPlan, _ paths: ContainerPaths
+    ) -> ContainerPlan? {
+        staging(paths.id) {
+            let staged = try workInputs.perform("prepare the chunk's members", paths) {
+                try chunks.stage(chunk, plan, paths)
+            }
+            // `magpie-chunk` reports a missing program by itself.
+            guard plan.hasEntryAsProgram, staged.ownFiles.isEmpty else { return staged }
+            var plain = staged
+            plain.spec.arrayRole = nil
+            try bundles.checkProgram(plain)
+            return staged
+        }
+    }
+
+    /// The members of an ended chunk that are not known to have succeeded; blocks.
+    ///
+    /// It reads the raw log, so it needs neither the blob store nor the daemon that started the chunk.
+    ///
+    /// - Returns: `nil` when all succeeded, or the container did not run several members.
+    func failedMembers(_ paths: ContainerPaths) -> MemberBitmap? {
+        guard let count = paths.memberCount, Files.text(paths.exitFile) != "0" else { return nil }
+        let reader = LogReader(directory: paths.log)
+        var log = ChunkLog(memberCount: count)
+        var cursor = reader.place(bytesBeforeEnd: Self.resultsSizeBytes)
+        while true {
+            let excerpt = reader.read(from: .at(cursor), isOver: true)
+            _ = log.read(excerpt.entries)
+            guard !excerpt.isEnd, excerpt.next > cursor else { break }
+            cursor = excerpt.next
+        }
+        let failed = log.ends.indices.filter { log.ends[$0]?.isSuccess != true }
+        return failed.isEmpty ? nil : MemberBitmap(failed)
+    }
+
+    /// This much of a log's end has every member's result, even if the chunk was killed.
+    ///
+    /// `magpie-chunk` repeats the results at most 16 times their size apart, and they take under 40 KiB.
+    private static let resultsSizeBytes: UInt64 = 1 << 20
+}

@@ -1,0 +1,41 @@
+import Glibc
+import Model
+
+/// Writes the list of members that `magpie-chunk` runs; `Sources/Chunk/members.c` reads it.
+struct MemberFile {
+    /// Yields each member's index, and its entry if the array has entries.
+    typealias Members = ((UInt32, [UInt8]?) throws -> Void) throws -> Void
+
+    let chunk: ChunkSpec
+    let stopSignal: Int32
+    let grace: Duration
+
+    private static let version: Int64 = 1
+    private static let bufferSizeBytes = 256 << 10
+
+    /// Writes the file, which every user of the container can read; holds few entries at a time.
+    func write(to path: String, members: Members) throws {
+        let file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        guard file >= 0 else { throw Files.failure("write", path) }
+        defer { close(file) }
+        guard fchmod(file, 0o444) == 0 else { throw Files.failure("set the mode of", path) }
+        var buffer = Array(header.map { "\($0)\0" }.joined().utf8)
+        try members { index, entry in
+            buffer += "\(index)\0".utf8
+            if let entry { buffer += entry + [0] }
+            guard buffer.count >= Self.bufferSizeBytes else { return }
+            try Files.write(buffer, to: file, named: path)
+            buffer.removeAll(keepingCapacity: true)
+        }
+        try Files.write(buffer, to: file, named: path)
+    }
+
+    private var header: [Int64] {
+        // 0 stands for no timeout.
+        let timeout = chunk.memberTimeout.map { max($0.nanoseconds / 1_000_000, 1) } ?? 0
+        return [
+            Self.version, Int64(chunk.indices.count), chunk.entries == nil ? 0 : 1,
+            Int64(stopSignal), timeout, max(grace.nanoseconds / 1_000_000, 0),
+        ]
+    }
+}
