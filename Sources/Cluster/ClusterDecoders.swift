@@ -4,11 +4,13 @@ package import Model
 package enum ClusterDecoders {
     /// One line for each; new ones go here.
     package static let all: [ByteDecoder] = [
+        ByteDecoder(ArraySummary.self),
         ByteDecoder(AttemptRow.self),
         ByteDecoder(BlobMessage.self),
         ByteDecoder(DotPage.self),
         ByteDecoder(ImageCatalog.Row.self),
         ByteDecoder(PushReach.self),
+        ByteDecoder(ResultPage.self),
         ByteDecoder(RowPatch.self),
         // A delta that can't be read is left out.
         ByteDecoder(TableDeltas.self, .settled),

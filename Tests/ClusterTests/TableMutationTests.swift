@@ -28,7 +28,36 @@ import Testing
         case .replacesByOlder: lateState(&bench)
         case .dropsOversized: largeTask(&bench)
         case .countsCopiesOnSend: deafPeer(&bench)
+        case .collectsUnfoldedChunks: lateFold(&bench)
+        case .collectsNeededParents: slowDependent(&bench)
+        case .keepsPartsOfCollectedArrays: endedArray(&bench)
         }
+    }
+
+    private func lateFold(_ bench: inout TableBench) -> String? {
+        bench.submit(1, chunks: 2)
+        bench.run(0)
+        bench.settle(rounds: 20)
+        bench.fold()
+        bench.settle(rounds: 6)
+        return bench.keepsResult(of: 0, at: 1) ? nil : "a chunk's result is lost"
+    }
+
+    private func slowDependent(_ bench: inout TableBench) -> String? {
+        bench.submit(1, at: 0)
+        bench.submit(2, after: [1])
+        bench.close(1, at: 0)
+        bench.settle(rounds: 30)
+        return bench.replicas[1].record(task(1)) != nil ? nil : "a needed parent is gone"
+    }
+
+    private func endedArray(_ bench: inout TableBench) -> String? {
+        bench.submit(1, chunks: 1)
+        bench.run(0, as: .failed)
+        bench.fold()
+        bench.close(1, at: 0)
+        bench.settle(rounds: 30)
+        return bench.replicas.allSatisfy(\.records.isEmpty) ? nil : "parts outlive their array"
     }
 
     /// Of two changes the first is lost: the context must not claim it.

@@ -105,5 +105,6 @@ extension LockRecovery {
                 return (first, interval.upperBound)
             }
         }
+        collected += table.settledChunks
     }
 }

@@ -14,6 +14,10 @@ package struct HistoryLimits: Hashable, Sendable {
     /// Three quarters of its 48 MiB, because a full lock stops every task. Tasks with a retention of
     /// their own are removed only if they alone take more.
     package var lockSizeBytesMax = 36 << 20
+    /// How much memory the result pages of all arrays may take; the oldest ended arrays go first.
+    ///
+    /// That is about ten million chunks without output, or four million with a log each.
+    package var pageSizeBytesMax = 256 << 20
 
     /// Makes the default limits.
     package init() {}

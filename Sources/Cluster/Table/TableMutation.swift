@@ -1,6 +1,6 @@
 import Model
 
-/// Data-loss bugs of other replicated tables, to be put back by tests: each must be caught.
+/// Bugs of this and of other replicated tables, to be put back by tests: each must be caught.
 package enum TableMutation: String, MutationSwitch {
     /// A context that knows the highest change alone claims all before it, though a message was cut
     /// or lost (delta_crdt_ex#65).
@@ -19,4 +19,10 @@ package enum TableMutation: String, MutationSwitch {
     case dropsOversized
     /// Copies are counted when they are sent, not when they are acknowledged.
     case countsCopiesOnSend
+    /// A complete chunk is collected whether or not its result is kept.
+    case collectsUnfoldedChunks
+    /// A parent is collected though a dependent has not ended.
+    case collectsNeededParents
+    /// An array is collected without its pages and failed chunks.
+    case keepsPartsOfCollectedArrays
 }

@@ -32,25 +32,29 @@ extension TableReplica {
     /// in nothing.
     mutating func collectDue(at now: Instant, emit: (TableEffect) -> Void) {
         // History leaves a tenth of the table free, so that submissions find room.
-        let openCount = tasks.count - closed.endedCount
+        let openCount = tasks.count - closed.endedCount - closed.endedParts.rows
         closed.enforceLimits(
             room: configuration.tasksMax - configuration.tasksMax / 10 - openCount,
-            stepsMax: TableReplica.collectedAtOnceMax, at: now)
+            parts: parts.kept, stepsMax: TableReplica.collectedAtOnceMax, at: now)
         closed.dropStaleTimers(among: tasks)
         let stable = stableRevision
+        collectParts(stable: stable, at: now, emit: emit)
         for _ in 0..<TableReplica.collectedAtOnceMax {
             guard let id = closed.popTimer(at: now) else { return }
             guard let record = tasks[id], closed.isDue(record, at: now) else { continue }
+            if !configuration.mutation.isOn(.collectsNeededParents), dependents.hold(id) {
+                continue
+            }
             guard record.revision <= stable, hasRoom(forCollected: record.births) else {
                 closed.postpone(id, until: now + configuration.repairInterval * 4)
                 continue
             }
-            drop(record, emit: emit)
+            drop([record], at: now, emit: emit)
         }
     }
 
     /// A set of births with too many gaps is not made worse: tasks are kept instead.
-    private func hasRoom(forCollected births: [BirthDot]) -> Bool {
+    func hasRoom(forCollected births: [BirthDot]) -> Bool {
         births.allSatisfy {
             hasRoom(forCollected: $0.sequence...$0.sequence, of: $0.origin.value)
         }
@@ -78,32 +82,53 @@ extension TableReplica {
                 return true
             }
         }
-        for id in ids {
-            if let record = tasks[id] { drop(record, emit: emit) }
-        }
+        drop(ids.compactMap { tasks[$0] }, at: now, emit: emit)
     }
 
     /// A task was collected under a birth that this node never heard of: what it has of it is another
     /// submission of the same.
-    mutating func collectedElsewhere(_ id: TaskID, emit: (TableEffect) -> Void) {
+    mutating func collectedElsewhere(_ id: TaskID, at now: Instant, emit: (TableEffect) -> Void) {
         guard let record = tasks[id], hasRoom(forCollected: record.births) else { return }
-        drop(record, emit: emit)
+        drop([record], at: now, emit: emit)
     }
 
     /// Puts a birth into the set of those that are done with.
     mutating func collect(_ birth: BirthDot) {
-        guard !configuration.mutation.isOn(.forgetsCollected) else { return }
-        guard collected.insert(birth.dot) else { return }
-        writes.next.births.insert(birth.dot)
+        collect(birth.sequence...birth.sequence, of: birth.origin.value)
     }
 
-    /// Drops a record; all its births are collected with it.
-    mutating func drop(_ record: TaskRecord, emit: (TableEffect) -> Void) {
-        if let removed = tasks.remove(record.id) {
-            uncount(removed.countedState)
-            closed.remove(removed)
+    mutating func collect(_ births: ClosedRange<UInt64>, of origin: UInt64) {
+        guard !configuration.mutation.isOn(.forgetsCollected) else { return }
+        guard collected.insert(births, of: origin) else { return }
+        writes.next.births.insert(births, of: origin)
+    }
+
+    /// Drops records: an array with its parts, a chunk after its result is kept.
+    mutating func drop(_ records: [TaskRecord], at now: Instant, emit: (TableEffect) -> Void) {
+        var chunks: [TaskID: [TaskRecord]] = [:]
+        for record in records {
+            if let chunk = record.spec.chunk {
+                chunks[chunk.array, default: []].append(record)
+                continue
+            }
+            if record.spec.array != nil { dropParts(of: record.id, at: now, emit: emit) }
+            remove(record, at: now, emit: emit)
         }
-        if !configuration.mutation.isOn(.forgetsCollected) { collectedTasks.insert(record.id) }
+        for (array, rows) in chunks.sorted(by: { $0.key < $1.key }) {
+            drop(chunks: rows, of: array, at: now, emit: emit)
+        }
+    }
+
+    /// Takes one record out of the table, unless it is gone; all its births are collected with it.
+    mutating func remove(_ record: TaskRecord, at now: Instant, emit: (TableEffect) -> Void) {
+        guard let record = tasks.remove(record.id) else { return }
+        uncount(record.countedState)
+        unlink(record.id, record.spec, at: now)
+        // A part has only one birth, and that is enough to know it by.
+        if !record.isPart {
+            closed.remove(record)
+            if !configuration.mutation.isOn(.forgetsCollected) { collectedTasks.insert(record.id) }
+        }
         for dot in record.dots { forget(dot, of: record.id) }
         for birth in record.births {
             collect(birth)
@@ -111,8 +136,8 @@ extension TableReplica {
         }
         outbox.remove(record.id)
         writes.next.changed.append(record.id)
-        emit(
-            .collected(
-                record.id, births: record.births, attempts: record.attempts.map(\.token)))
+        // The lock has no entry for a page, and need not remember its birth.
+        let births = record.isResultPage ? [] : record.births
+        emit(.collected(record.id, births: births, attempts: record.attempts.map(\.token)))
     }
 }

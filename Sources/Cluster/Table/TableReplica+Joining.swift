@@ -29,9 +29,23 @@ extension TableReplica {
         _ delta: inout TaskDelta, from source: TaskRecord.Source, at now: Instant,
         seen sight: Sight? = nil
     ) -> Joined {
-        if let sight, sight.fit == .repeated { return .known }
-        let next = revision + 1
         var taken = TaskRecord.Taken()
+        let joined = joinRecord(&delta, from: source, seen: sight, &taken)
+        if joined.isNews { noteChange(taken, of: delta.id, at: now) }
+        return joined
+    }
+
+    /// Joins a delta into its record, and keeps up what is indexed by dots and births.
+    @inline(__always)
+    private mutating func joinRecord(
+        _ delta: inout TaskDelta, from source: TaskRecord.Source, seen sight: Sight?,
+        _ taken: inout TaskRecord.Taken
+    ) -> Joined {
+        if let sight, sight.fit == .repeated { return .known }
+        if let submission = delta.boxedSubmission, !PartNames.fits(submission.content, delta.id) {
+            return .refused
+        }
+        let next = revision + 1
         let found =
             sight.map { tasks.position(of: delta.id, before: $0.place) }
             ?? tasks.position(of: delta.id)
@@ -44,13 +58,15 @@ extension TableReplica {
                 $0.content.take(&delta, from: source, revision: next, fit: fit, &taken)
             }
         } else {
-            guard let submission = delta.boxedSubmission, tasks.count < heldMax else {
+            guard let submission = delta.boxedSubmission, source.isOwn || tasks.count < heldMax
+            else {
                 return delta.unplaced.isEmpty ? .refused : .unplaced
             }
             var record = TaskRecord(id: delta.id, submission: submission)
             record.content.take(&delta, from: source, revision: next, &taken)
             guard !taken.isUnplaced else { return .unplaced }
             taken.hasGrown = true
+            taken.isRecordNew = true
             taken.newBirths = record.births
             taken.oldBirths = []
             record.content.revision = next
@@ -58,7 +74,7 @@ extension TableReplica {
         }
         guard taken.isNews else { return taken.isUnplaced ? .unplaced : .known }
         revision = next
-        note(taken, of: delta.id, at: now)
+        note(taken, of: delta.id)
         return taken.hasGrown ? .grown : .named
     }
 
@@ -66,7 +82,7 @@ extension TableReplica {
     /// peers have accepted meanwhile must find room.
     var heldMax: Int { configuration.tasksMax + configuration.tasksMax / 4 }
 
-    private mutating func note(_ taken: TaskRecord.Taken, of id: TaskID, at now: Instant) {
+    private mutating func note(_ taken: TaskRecord.Taken, of id: TaskID) {
         for number in taken.newDots.indices {
             index.set(id, for: taken.newDots[number])
             // On a disk that does not answer, dots gather: what is not claimed comes again.
@@ -78,23 +94,56 @@ extension TableReplica {
         for birth in taken.oldBirths where birthIndex[birth.dot] == id {
             birthIndex.remove(birth.dot)
         }
+    }
+
+    /// Keeps up the next write, the history and the links after a record has changed.
+    private mutating func noteChange(_ taken: TaskRecord.Taken, of id: TaskID, at now: Instant) {
         // What has changed since the last write is already named in the next one.
         if taken.revisionBefore <= writes.gatheredFrom { writes.next.changed.append(id) }
         if taken.hasGrown { writes.grown.append(id) }
-        if taken.isCloseNew, let position = tasks.position(of: id) {
+        let isLinkNew = taken.isRecordNew || taken.isCloseNew || taken.replacedSubmission != nil
+        let isIndexed = isLinkNew || taken.hasFolded || taken.replacedCloseTime != nil
+        // Two nodes may make the same fold: the second one brings only a dot.
+        guard isIndexed || !taken.hasGrown && !parts.isEmpty, let position = tasks.position(of: id)
+        else { return }
+        if taken.isCloseNew {
             let minutes = runningTime.minutes(at: now)
             tasks.modify(position) { $0.content.endSeenMinutes = minutes }
-            closed.add(tasks[position], age: .zero, at: now)
-            closed.dropStaleTimers(among: tasks)
         }
-        if let time = taken.replacedCloseTime, let record = tasks[id] {
-            closed.rerank(record, from: time)
+        let record = tasks[position]
+        if record.takesResults {
+            for dot in taken.newDots { foldRevisions.insert(dot, at: revision) }
+        }
+        guard isIndexed else { return }
+        if let old = taken.replacedSubmission, !taken.isRecordNew {
+            unlink(id, old.content.spec, at: now)
+        }
+        updateHistory(of: record, after: taken, at: now)
+        if isLinkNew { link(record, at: now) } else { refreshParts(after: record, at: now) }
+    }
+
+    /// History has the ended tasks and arrays; parts go by rules of their own.
+    private mutating func updateHistory(
+        of record: TaskRecord, after taken: TaskRecord.Taken, at now: Instant
+    ) {
+        guard record.content.close != nil else { return }
+        if let time = taken.replacedCloseTime { closed.rerank(record, from: time) }
+        // The two differ only if somebody has submitted a task under the ID of a part.
+        let wasPart = taken.replacedSubmission.map { $0.content.spec.owningArray != nil }
+        let wasInHistory = !taken.isCloseNew && !(wasPart ?? record.isPart)
+        if record.isPart {
+            if wasInHistory { closed.remove(record) }
+        } else if !wasInHistory {
+            closed.add(record, age: .zero, at: now)
+            closed.dropStaleTimers(among: tasks)
         }
     }
 
     /// Forgets which task a mutation belongs to, unless it is another's.
     mutating func forget(_ dot: Dot, of id: TaskID) {
-        if index[dot] == id { index.remove(dot) }
+        guard index[dot] == id else { return }
+        index.remove(dot)
+        foldRevisions.remove(dot)
     }
 
     /// What became of the deltas of a message.
@@ -179,10 +228,10 @@ extension TableReplica {
             for birth in births {
                 heed(birth.sequence, of: birth.origin.value, isBirth: true, at: now, emit: emit)
             }
-            if births.contains(where: { collected.contains($0.dot) })
-                || collectedTasks.contains(delta.id)
+            if births.contains(where: isCollected) || collectedTasks.contains(delta.id)
+                || delta.isArray && isCollected(array: delta.id)
             {
-                discard(delta, births: births, emit: emit)
+                discard(delta, births: births, at: now, emit: emit)
                 taken.isAnyNews = true
                 return
             }
@@ -204,13 +253,14 @@ extension TableReplica {
     /// A task that was collected comes once more: nothing of it is taken in, and what this node has
     /// of it under another birth goes too.
     private mutating func discard(
-        _ delta: TaskDelta, births: [BirthDot], emit: (TableEffect) -> Void
+        _ delta: TaskDelta, births: [BirthDot], at now: Instant, emit: (TableEffect) -> Void
     ) {
         if writes.next.dots.intervalCount < configuration.intervalsMax {
             writes.void(delta.dots)
         }
         for birth in births { collect(birth) }
-        if let record = tasks[delta.id] { drop(record, emit: emit) }
+        if delta.isArray { dropParts(of: delta.id, at: now, emit: emit) }
+        if let record = tasks[delta.id] { drop([record], at: now, emit: emit) }
     }
 
     /// Joins what a message carries, for benchmarks: nothing is told or written until they `settle`.
@@ -250,7 +300,9 @@ extension TableReplica {
                 damagedRows += 1
                 continue
             }
-            _ = join(&row.delta, from: TaskRecord.Source(sender: node), at: now)
+            var taken = TaskRecord.Taken()
+            let source = TaskRecord.Source(sender: node, isOwn: true)
+            _ = joinRecord(&row.delta, from: source, seen: nil, &taken)
             for dot in row.delta.dots { readable.insert(dot) }
             guard row.delta.boxedClose != nil, let position = tasks.position(of: row.delta.id)
             else { continue }
@@ -266,14 +318,20 @@ extension TableReplica {
         }
         for id in tasks.keys { countState(of: id) }
         // Only now it is known how much of their retention has passed.
-        closed = TaskHistory(retention: configuration.retention, limits: configuration.history)
-        for record in tasks.values {
-            if record.births.contains(where: { collected.contains($0.dot) }) {
-                collectedAtStart.append(record.id)
-            }
-            guard record.content.close != nil else { continue }
+        let records = tasks.values
+        for record in records where record.content.close != nil && !record.isPart {
             closed.add(record, age: runningTime.ran(since: record.endSeenMinutes), at: now)
         }
+        for record in records {
+            link(record, at: now)
+            let isArray = record.content.submission.content.spec.array != nil
+            if record.births.contains(where: isCollected)
+                || isArray && isCollected(array: record.id)
+            {
+                collectedAtStart.append(record.id)
+            }
+        }
+        noteFolds()
         // All of it is on disk.
         writes = TableWrites()
         writes.gatheredFrom = revision
@@ -282,6 +340,9 @@ extension TableReplica {
 }
 
 extension TaskDelta {
+    /// Whether it has the submission of an array.
+    fileprivate var isArray: Bool { boxedSubmission?.content.spec.array != nil }
+
     /// The submission's birth and all others.
     var allBirths: [BirthDot] {
         guard let submission = boxedSubmission?.content else { return births }

@@ -3,8 +3,10 @@ import Model
 
 /// What a node that leaves waits for: tasks that no other disk is known to hold.
 struct TableHandover: Sendable {
-    /// Those of the tasks that had not ended when it began.
+    /// Those of the open tasks, arrays and result pages that were there when it began.
     var rest: [TaskID]
+    /// The table's revision when it began.
+    var revision: UInt64
     /// Up to which change some peer had all when they were last looked through.
     var known: UInt64 = 0
     /// Those that a peer has confirmed one by one, since the own disk refuses their latest change.
@@ -22,13 +24,15 @@ extension TableReplica {
     var unsharedCount: Int { handover?.rest.count ?? 0 }
 
     /// The tasks that have not ended, in order of their IDs.
-    var openTasks: [TaskID] {
-        var open: [TaskID] = []
+    var openTasks: [TaskID] { ids { $0.content.close == nil && !$0.isResultPage } }
+
+    private func ids(where isWanted: (TaskRecord) -> Bool) -> [TaskID] {
+        var found: [TaskID] = []
         tasks.forEach(from: TableRange.whole.lower, to: nil) { id, record in
-            if record.content.close == nil { open.append(id) }
+            if isWanted(record) { found.append(id) }
             return true
         }
-        return open
+        return found
     }
 
     /// Begins to ask peers what they have, more often than otherwise.
@@ -36,7 +40,9 @@ extension TableReplica {
     /// What they had before does not count: their disks may have been lost or gone back since.
     mutating func beginHandover(at now: Instant) {
         peerKnowledge = [:]
-        handover = TableHandover(rest: openTasks)
+        // Without peers, results of ended arrays hold a node back as little as ended tasks do.
+        let rest = peers.isEmpty ? openTasks : ids { $0.content.close == nil || $0.takesResults }
+        handover = TableHandover(rest: rest, revision: revision)
         repairDue = now
     }
 
@@ -59,8 +65,12 @@ extension TableReplica {
         self.handover?.known = known
         self.handover?.confirmed = []
         self.handover?.rest.removeAll { id in
-            handover.confirmed.contains(id)
-                || tasks[id].map { $0.content.close != nil || $0.revision <= known } ?? true
+            guard !handover.confirmed.contains(id), let record = tasks[id] else { return true }
+            guard record.takesResults else {
+                return record.content.close != nil || record.revision <= known
+            }
+            // Others go on folding into it: what it held at the beginning is enough.
+            return min(record.revision, handover.revision) <= known
         }
     }
 

@@ -279,8 +279,9 @@ extension TableReplica {
             index.forEach(in: interval, of: origin) { sequence, id in
                 guard let record = tasks[id] else { return true }
                 guard supply.add(record) else { return false }
-                oldest = min(oldest, record.revision)
-                last = Dot(origin: origin, sequence: sequence)
+                let dot = Dot(origin: origin, sequence: sequence)
+                oldest = min(oldest, record.takesResults ? foldRevisions[dot] : record.revision)
+                last = dot
                 if sequence > lower { supply.void(lower...(sequence - 1), of: origin) }
                 isDone = sequence == interval.upperBound
                 if !isDone { lower = sequence + 1 }
@@ -289,6 +290,8 @@ extension TableReplica {
             guard !supply.isCut else { break }
             if !isDone { supply.void(lower...interval.upperBound, of: origin) }
         }
+        // A void may be a fold so old that its record names it no longer.
+        if supply.hasVoids, !parts.isEmpty { oldest = FoldRevisions.earliest }
         if !supply.isCut {
             let known = min(durableRevision, oldest == .max ? .max : oldest &- 1)
             if page.isWhole {

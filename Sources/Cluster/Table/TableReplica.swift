@@ -29,6 +29,9 @@ package struct TableReplica: Sendable {
     var index = DotIndex()
     /// Which task a birth belongs to.
     var birthIndex = DotIndex()
+    var parts = PartIndex()
+    var dependents = DependentIndex()
+    var foldRevisions = FoldRevisions()
     /// The mutations whose effects are on this disk.
     var context = DotSet()
     var collected = DotSet()
@@ -97,10 +100,10 @@ package struct TableReplica: Sendable {
     package mutating func handle(
         _ event: TableEvent, at now: Instant, emit: (TableEffect) -> Void
     ) {
-        for id in collectedAtStart {
-            if let record = tasks[id] { drop(record, emit: emit) }
+        if !collectedAtStart.isEmpty {
+            drop(collectedAtStart.compactMap { tasks[$0] }, at: now, emit: emit)
+            collectedAtStart = []
         }
-        collectedAtStart = []
         switch event {
         case .submit(let spec, let id, let wall, let copies):
             submit(spec, id: id, wall: wall, copies: copies, at: now, emit: emit)
@@ -108,21 +111,15 @@ package struct TableReplica: Sendable {
             secure(id, copies: copies, at: now, emit: emit)
         case .cancel(let id):
             guard tasks[id]?.isCancelRequested == false else { break }
-            mutate(id, at: now, emit: emit) { $0.isCancelRequested = true }
-        case .writeAttempt(let id, let row):
-            let patch = RowPatch(
-                from: tasks[id]?.content.rows[row.key], to: row, sender: node)
-            mutate(id, at: now, emit: emit) { delta in
-                delta.rows = [row]
-                delta.patches[row.key] = patch
-            }
-        case .collectedElsewhere(let id):
-            collectedElsewhere(id, emit: emit)
+            mutate(id, at: now) { $0.isCancelRequested = true }
+        case .writeAttempt(let id, let row): writeAttempt(row, of: id, at: now)
+        case .writeChunkAttempt(let id, let row): writeAttempt(row, ofChunk: id, at: now)
+        case .collectedElsewhere(let id): collectedElsewhere(id, at: now, emit: emit)
         case .close(let id, let outcome, let token, let wall):
-            guard let record = tasks[id], record.close == nil else { break }
-            mutate(id, at: now, emit: emit) {
-                $0.close = TaskRecord.Close(outcome: outcome, token: token, time: wall)
-            }
+            close(id, TaskRecord.Close(outcome: outcome, token: token, time: wall), at: now)
+        case .closeChunk(let id, let outcome, let token, let wall):
+            close(chunk: id, TaskRecord.Close(outcome: outcome, token: token, time: wall), at: now)
+        case .fold(let array): fold(array, at: now)
         case .received(let bytes, let sender):
             receive(bytes, from: sender, at: now, emit: emit)
         case .compared(let digest, let peer, let isAnswer):
@@ -143,6 +140,7 @@ package struct TableReplica: Sendable {
         case .deadlineReached:
             deadlineReached(at: now, emit: emit)
         }
+        noteFolds()
         continueHandover(at: now, emit: emit)
         commit(emit: emit)
         push(at: now, emit: emit)
@@ -164,7 +162,10 @@ package struct TableReplica: Sendable {
     /// All records, in order of their IDs.
     package var records: [TaskRecord] { tasks.values }
 
-    /// Some records in order of their IDs, from the given one on, and the ID of the next one.
+    /// Whether the task with this birth was collected.
+    package func isCollected(_ birth: BirthDot) -> Bool { collected.contains(birth.dot) }
+
+    /// The tasks and arrays among some records in order of their IDs, and the ID of the next record.
     func records(
         from first: TaskID?, atMost count: Int
     ) -> (records: [TaskRecord], next: TaskID?) {
@@ -178,7 +179,7 @@ package struct TableReplica: Sendable {
             found.append(record)
             return true
         }
-        return (found, next)
+        return (found.filter { !$0.isPart }, next)
     }
 
     /// Those of some images that tasks need which have not ended.
@@ -217,32 +218,35 @@ package struct TableReplica: Sendable {
     package static let matchesMax = 8
 
     /// The tasks whose ID begins or ends with this text, without regard to case; in rising order.
+    ///
+    /// Parts of arrays are left out.
     package func ids(matching fragment: String) -> [TaskID] {
-        if let id = TaskID(fragment) { return tasks[id] == nil ? [] : [id] }
+        func isTask(_ id: TaskID) -> Bool { tasks[id]?.isPart == false }
+        if let id = TaskID(fragment) { return isTask(id) ? [id] : [] }
         guard let pattern = TaskIDPattern(fragment) else { return [] }
         var found: Set<TaskID> = []
         if let range = pattern.beginnings {
-            tasks.forEach(from: range.lowerBound, to: nil) { id, _ in
+            tasks.forEach(from: range.lowerBound, to: nil) { id, record in
                 guard id <= range.upperBound, found.count < TableReplica.matchesMax else {
                     return false
                 }
-                found.insert(id)
+                if !record.isPart { found.insert(id) }
                 return true
             }
         }
-        found.formUnion(
-            tasks.keys.lazy.filter(pattern.isEnd(of:)).prefix(TableReplica.matchesMax))
+        let ends = tasks.keys.lazy.filter { pattern.isEnd(of: $0) && isTask($0) }
+        found.formUnion(ends.prefix(TableReplica.matchesMax))
         return Array(found.sorted().prefix(TableReplica.matchesMax))
     }
 
     /// Counts a task in the state that it is in now, and no longer in the one before.
     mutating func countState(of id: TaskID) {
         guard let position = tasks.position(of: id) else { return }
-        let state = tasks[position].state
+        let state = tasks[position].isPart ? nil : tasks[position].state
         let before = tasks[position].countedState
         guard state != before else { return }
         uncount(before)
-        stateCounts[state, default: 0] += 1
+        if let state { stateCounts[state, default: 0] += 1 }
         tasks.modify(position) { $0.content.countedState = state }
     }
 
@@ -281,6 +285,10 @@ package struct TableReplica: Sendable {
         guard tasks.count < heldMax else {
             return emit(.submitFailed(id, reason: "the task table is full"))
         }
+        precondition(spec.owningArray == nil, "parts of arrays are derived, not submitted")
+        guard spec.array == nil || !isCollected(array: id) else {
+            return emit(.submitFailed(id, reason: "an array with this ID was already removed"))
+        }
         lastBirth += 1
         let birth = BirthDot(origin: BootID(origin), sequence: lastBirth)
         var delta = TaskDelta(id: id, dots: [drawDot()])
@@ -291,11 +299,21 @@ package struct TableReplica: Sendable {
         joinOwn(delta, at: now)
     }
 
+    mutating func writeAttempt(_ row: AttemptRow, of id: TaskID, at now: Instant) {
+        let patch = RowPatch(from: tasks[id]?.content.rows[row.key], to: row, sender: node)
+        mutate(id, at: now) { delta in
+            delta.rows = [row]
+            delta.patches[row.key] = patch
+        }
+    }
+
+    mutating func close(_ id: TaskID, _ close: TaskRecord.Close, at now: Instant) {
+        guard let record = tasks[id], record.close == nil, !record.isResultPage else { return }
+        mutate(id, at: now) { $0.close = close }
+    }
+
     /// Changes one task by a delta of this node's own; nothing happens when it says nothing new.
-    private mutating func mutate(
-        _ id: TaskID, at now: Instant, emit: (TableEffect) -> Void,
-        _ change: (inout TaskDelta) -> Void
-    ) {
+    mutating func mutate(_ id: TaskID, at now: Instant, _ change: (inout TaskDelta) -> Void) {
         guard var record = tasks[id] else { return }
         var delta = TaskDelta(id: id, dots: [])
         change(&delta)
@@ -304,15 +322,15 @@ package struct TableReplica: Sendable {
         joinOwn(delta, at: now)
     }
 
-    private mutating func joinOwn(_ delta: TaskDelta, at now: Instant) {
+    mutating func joinOwn(_ delta: TaskDelta, at now: Instant) {
         var delta = delta
-        let joined = join(&delta, from: TaskRecord.Source(sender: node), at: now)
+        let joined = join(&delta, from: TaskRecord.Source(sender: node, isOwn: true), at: now)
         precondition(joined == .grown, "a change of one's own is news")
         outbox.add(delta, hops: nil)
         writes.next.own.insert(delta.id)
     }
 
-    private mutating func drawDot() -> Dot {
+    mutating func drawDot() -> Dot {
         lastSequence += 1
         return Dot(origin: origin, sequence: lastSequence)
     }

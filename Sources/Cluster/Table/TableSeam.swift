@@ -12,6 +12,12 @@ package enum TableEvent: Sendable {
     case writeAttempt(TaskID, AttemptRow)
     /// Write down the end that the lock committed.
     case close(TaskID, TaskOutcome, token: FencingToken?, wall: WallTime)
+    /// Join an attempt's row into a chunk, which gets a record if it has none and was not collected.
+    case writeChunkAttempt(ChunkID, AttemptRow)
+    /// Write down the end that the lock committed for a chunk, which may have no record yet.
+    case closeChunk(ChunkID, TaskOutcome, token: FencingToken?, wall: WallTime)
+    /// Add the results of an array's closed chunks to its summary and pages.
+    case fold(TaskID)
     /// The lock says that the task was collected: it goes, with the births that are known here.
     case collectedElsewhere(TaskID)
     /// A message of another node's table arrived; the sender is verified, the content is not.

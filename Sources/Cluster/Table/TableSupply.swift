@@ -15,6 +15,9 @@ struct TableSupply: Sendable {
         self.sizeBytesMax = sizeBytesMax
     }
 
+    /// Whether the peer lacks dots that stand for nothing here.
+    var hasVoids: Bool { !voids.isEmpty }
+
     /// Adds a record once; returns whether there was room.
     mutating func add(_ record: TaskRecord) -> Bool {
         guard !ids.contains(record.id) else { return true }

@@ -140,7 +140,8 @@ extension TableReplica {
         emit(.persist(rows, writes.lastTicket))
     }
 
-    private mutating func tellGrown(emit: (TableEffect) -> Void) {
+    /// Reports the records that have grown since the last call.
+    mutating func tellGrown(emit: (TableEffect) -> Void) {
         guard !writes.grown.isEmpty else { return }
         let grown = writes.grown
         writes.grown = []

@@ -17,6 +17,7 @@ struct TaskDelta: Hashable, Sendable {
     var boxedClose: Box<TaskRecord.Close>?
     /// Births besides that of the submission.
     var births: [BirthDot] = []
+    var boxedFolded: Box<TaskRecord.Folded>?
     var unknown = UnknownFields()
     var dots: DotList = []
 
@@ -36,6 +37,7 @@ struct TaskDelta: Hashable, Sendable {
             births = record.births.filter { $0 != record.birth }
         }
         unknown = record.unknown
+        folded = record.content.folded
         dots = record.dots
     }
 
@@ -47,6 +49,11 @@ struct TaskDelta: Hashable, Sendable {
     var close: TaskRecord.Close? {
         get { boxedClose?.content }
         set { boxedClose = newValue.map(Box.init) }
+    }
+
+    var folded: TaskRecord.Folded {
+        get { boxedFolded?.content ?? TaskRecord.Folded() }
+        set { boxedFolded = newValue.isEmpty ? nil : Box(newValue) }
     }
 
     /// Takes in a later delta of the same task, so that both travel as one.
@@ -62,6 +69,7 @@ struct TaskDelta: Hashable, Sendable {
         where births.count <= TaskRecord.birthsMax && !births.contains(birth) {
             births.append(birth)
         }
+        if let theirs = later.boxedFolded { folded.join(theirs.content) }
         unknown.join(later.unknown)
         for dot in later.dots where dots.count <= TaskRecord.dotsMax && !dots.contains(dot) {
             dots.append(dot)
@@ -135,6 +143,8 @@ extension TaskDelta: WireCodable {
         static let dots: UInt64 = 5
         static let births: UInt64 = 6
         static let patches: UInt64 = 7
+        static let summary: UInt64 = 8
+        static let page: UInt64 = 9
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -178,6 +188,11 @@ extension TaskDelta: WireCodable {
             let sorted = patches.keys.sorted().compactMap { patches[$0] }
             fields.field(Tag.patches) { $0.list(sorted) { $1.encode(into: &$0) } }
         }
+        guard let folded = boxedFolded?.content else { return }
+        if !folded.summary.isEmpty {
+            fields.field(Tag.summary) { folded.summary.encode(into: &$0) }
+        }
+        if !folded.page.isEmpty { fields.field(Tag.page) { folded.page.encode(into: &$0) } }
     }
 
     /// Sorted and by origin, each named once; their order of arrival is a node's own affair.
@@ -199,7 +214,7 @@ extension TaskDelta: WireCodable {
     }
 
     /// The largest encoding of one delta.
-    static let sizeBytesMax = TaskSpec.sizeBytesMax + (64 << 10)
+    static let sizeBytesMax = TaskSpec.sizeBytesMax + ArraySummary.sizeBytesMax + (64 << 10)
 
     init(from reader: inout ByteReader) throws(CodecError) {
         let id = try TaskID(from: &reader)
@@ -231,6 +246,8 @@ extension TaskDelta: WireCodable {
                 unplaced = try content.list(max: TaskRecord.attemptsMax) {
                     (reader) throws(CodecError) in try RowPatch(from: &reader)
                 }
+            case Tag.summary: folded.summary = try ArraySummary(from: &content)
+            case Tag.page: folded.page = try ResultPage(from: &content)
             default:
                 _ = content.rest()
                 return false

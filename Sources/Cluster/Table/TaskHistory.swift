@@ -34,6 +34,16 @@ struct TaskHistory: Sendable {
         func nextCheck(after now: Instant) -> Instant { safeUntil > now ? safeUntil : expires }
     }
 
+    /// An array's place in the order in which pages make room; a retention of its own comes last.
+    private struct PagedRank: Comparable, Sendable {
+        var isRetained: Bool
+        var rank: Rank
+
+        static func < (left: PagedRank, right: PagedRank) -> Bool {
+            left.isRetained == right.isRetained ? left.rank < right.rank : right.isRetained
+        }
+    }
+
     private let retention: Duration
     private let limits: HistoryLimits
     /// The tasks within the limits, without and with a retention of their own.
@@ -41,14 +51,19 @@ struct TaskHistory: Sendable {
     /// An ended task that is in neither is over a limit, and goes when its timer fires.
     private var ordinary = RangedMap<Rank, Entry>()
     private var retained = RangedMap<Rank, Entry>()
-    /// What the tasks of both maps take in the lock's table.
-    private var lockSizeBytes = 0
+    /// The arrays among them that have result pages.
+    private var paged = RangedMap<PagedRank, Entry>()
+    /// What the tasks of both maps take in the lock's table, and all that their parts take.
+    private var used = Footprint()
+    /// What the kept parts of each ended array take.
+    private var charges: [TaskID: Footprint] = [:]
     private var timers = TimerHeap<TaskID>()
     /// How many tasks of the table have ended.
     private(set) var endedCount = 0
-
-    /// What an ended task takes in the lock's table beside its reason.
-    static let lockEntrySizeBytes = 80
+    /// About how many bytes they take in the lock's table, without their parts.
+    private(set) var endedLockSizeBytes = 0
+    /// What their kept parts take.
+    private(set) var endedParts = Footprint()
 
     init(retention: Duration, limits: HistoryLimits) {
         self.retention = retention
@@ -64,8 +79,9 @@ struct TaskHistory: Sendable {
         let entry = Entry(
             safeUntil: now + max(min(retention, limits.keptAtLeast) - age, .zero),
             expires: now + max(retention - age, .zero),
-            lockSizeBytes: TaskHistory.lockEntrySizeBytes + close.outcome.reason.utf8.count)
+            lockSizeBytes: close.lockSizeBytes)
         endedCount += 1
+        endedLockSizeBytes += close.lockSizeBytes
         insert(entry, for: record)
         timers.insert(record.id, due: entry.nextCheck(after: now))
     }
@@ -75,11 +91,25 @@ struct TaskHistory: Sendable {
         if let entry = take(Rank(closed: closed, id: record.id)) { insert(entry, for: record) }
     }
 
+    /// Sets what the kept parts of an array take; nothing happens unless it has ended.
+    mutating func charge(_ parts: Footprint, to array: TaskRecord) {
+        let before = charges[array.id] ?? Footprint()
+        guard parts != before, let closed = array.closed, !array.isPart else { return }
+        let entry = take(Rank(closed: closed, id: array.id))
+        endedParts -= before
+        endedParts += parts
+        charges[array.id] = parts == Footprint() ? nil : parts
+        if let entry { insert(entry, for: array) }
+    }
+
     /// Forgets a task that has left the table; its timer stays until it fires or is cleaned up.
     mutating func remove(_ record: TaskRecord) {
-        guard let closed = record.closed else { return }
+        guard let close = record.close else { return }
         endedCount -= 1
-        _ = take(Rank(closed: closed, id: record.id))
+        // After a recovery of the lock, the close may not be the one that was added.
+        endedLockSizeBytes = endedCount == 0 ? 0 : endedLockSizeBytes - close.lockSizeBytes
+        _ = take(Rank(closed: close.time, id: record.id))
+        if let parts = charges.removeValue(forKey: record.id) { endedParts -= parts }
     }
 
     /// Drops the timers of tasks that other nodes have collected, once they outnumber the rest.
@@ -93,12 +123,17 @@ struct TaskHistory: Sendable {
     /// Marks the oldest tasks for collection until the rest is within the limits.
     ///
     /// - Parameters:
-    ///   - room: How many ended tasks the table has room for.
+    ///   - room: How many ended tasks, and kept parts of them, the table has room for.
+    ///   - parts: What the kept parts of all arrays take, ended or not.
     ///   - stepsMax: How many tasks to mark at most; the next call goes on.
     ///   - now: The present time.
-    mutating func enforceLimits(room: Int, stepsMax: Int, at now: Instant) {
+    mutating func enforceLimits(room: Int, parts: Footprint, stepsMax: Int, at now: Instant) {
+        var open = parts
+        open -= endedParts
         for _ in 0..<stepsMax {
-            guard let rank = nextOverLimit(room: room), let entry = take(rank) else { return }
+            guard let rank = nextOverLimit(room: room, open: open), let entry = take(rank) else {
+                return
+            }
             // Otherwise its timer is already set for the time when it stops being safe.
             if entry.safeUntil <= now { timers.insert(rank.id, due: now) }
         }
@@ -124,16 +159,23 @@ struct TaskHistory: Sendable {
 
     // MARK: Ranking
 
-    private func nextOverLimit(room: Int) -> Rank? {
-        let isLockShort = lockSizeBytes > limits.lockSizeBytesMax
-        let countMax = min(limits.countMax ?? .max, room - retained.count)
+    /// The next task to mark; `open` is what the kept parts of arrays take that have not ended.
+    private func nextOverLimit(room: Int, open: Footprint) -> Rank? {
+        if used.pageSizeBytes + open.pageSizeBytes > limits.pageSizeBytesMax,
+            let array = first(in: paged, from: PagedRank(isRetained: false, rank: .lowest))
+        {
+            return array.rank
+        }
+        let isLockShort = used.lockSizeBytes + open.lockSizeBytes > limits.lockSizeBytesMax
+        let countMax = min(limits.countMax ?? .max, room - retained.count - used.rows)
         guard isLockShort || ordinary.count > countMax else { return nil }
-        return oldest(in: ordinary) ?? (isLockShort ? oldest(in: retained) : nil)
+        return first(in: ordinary, from: .lowest)
+            ?? (isLockShort ? first(in: retained, from: .lowest) : nil)
     }
 
-    private func oldest(in map: RangedMap<Rank, Entry>) -> Rank? {
-        var found: Rank?
-        map.forEach(from: .lowest, to: nil) { rank, _ in
+    private func first<Key>(in map: RangedMap<Key, Entry>, from lowest: Key) -> Key? {
+        var found: Key?
+        map.forEach(from: lowest, to: nil) { rank, _ in
             found = rank
             return false
         }
@@ -143,15 +185,24 @@ struct TaskHistory: Sendable {
     private mutating func insert(_ entry: Entry, for record: TaskRecord) {
         guard let closed = record.closed else { return }
         let rank = Rank(closed: closed, id: record.id)
-        let replaced =
-            record.spec.retention == nil
-            ? ordinary.set(entry, for: rank) : retained.set(entry, for: rank)
-        lockSizeBytes += entry.lockSizeBytes - (replaced?.lockSizeBytes ?? 0)
+        let isRetained = record.spec.retention != nil
+        let replaced = isRetained ? retained.set(entry, for: rank) : ordinary.set(entry, for: rank)
+        used.lockSizeBytes += entry.lockSizeBytes - (replaced?.lockSizeBytes ?? 0)
+        guard replaced == nil, let parts = charges[record.id] else { return }
+        used += parts
+        if parts.pageSizeBytes > 0 {
+            paged.set(entry, for: PagedRank(isRetained: isRetained, rank: rank))
+        }
     }
 
     private mutating func take(_ rank: Rank) -> Entry? {
         guard let entry = ordinary.remove(rank) ?? retained.remove(rank) else { return nil }
-        lockSizeBytes -= entry.lockSizeBytes
+        used.lockSizeBytes -= entry.lockSizeBytes
+        guard let parts = charges[rank.id] else { return entry }
+        used -= parts
+        for isRetained in [false, true] {
+            paged.remove(PagedRank(isRetained: isRetained, rank: rank))
+        }
         return entry
     }
 }

@@ -16,6 +16,12 @@ extension TaskRecord {
         var newBirths: [BirthDot] = []
         /// Births that it knows no longer.
         var oldBirths: [BirthDot] = []
+        /// Whether the record is new to the table.
+        var isRecordNew = false
+        /// The submission that the record had before, if it has another one now.
+        var replacedSubmission: Box<Submission>?
+        /// Whether its summary or its page has grown.
+        var hasFolded = false
         /// Whether the task is closed with this.
         var isCloseNew = false
         /// The close time that the record had before, if it has another one now.
@@ -45,6 +51,8 @@ extension TaskRecord {
         var keepsPatches = false
         /// Whether patches fit their own row only; false for a mutation alone.
         var isStrict = true
+        /// Whether this node made the delta, so that a full table takes it too.
+        var isOwn = false
     }
 
     /// Joins the content of a delta of this task; returns whether anything has grown.
@@ -149,6 +157,7 @@ extension TaskRecord.Content {
         if delta.isCancelRequested, cancel.join(RaisedFlag(isRaised: true)) { isRestNew = true }
         if let theirs = delta.boxedClose, join(close: theirs) { isRestNew = true }
         if !delta.unknown.isEmpty, unknown.join(delta.unknown) { isRestNew = true }
+        if join(folded: delta, &taken) { isRestNew = true }
         var isRowNew = false
         for row in delta.rows where rows.join(HeldRow(row)) { isRowNew = true }
         guard isRestNew || isRowNew else { return }
@@ -165,8 +174,18 @@ extension TaskRecord.Content {
         guard theirs != submission,
             theirs.content.encoded.lexicographicallyPrecedes(submission.content.encoded)
         else { return isBirthNew }
+        taken.replacedSubmission = submission
         submission = theirs
+        folded = folded.fitted(to: theirs.content.spec)
         return true
+    }
+
+    private mutating func join(folded delta: TaskDelta, _ taken: inout TaskRecord.Taken) -> Bool {
+        guard let theirs = delta.boxedFolded else { return false }
+        var joined = folded
+        taken.hasFolded = joined.join(theirs.content.fitted(to: submission.content.spec))
+        if taken.hasFolded { folded = joined }
+        return taken.hasFolded
     }
 
     /// There is one close; should two ever meet, everybody keeps the one whose bytes are smaller.
@@ -214,6 +233,7 @@ extension TaskRecord.Content {
         rest.boxedClose = close
         rest.births = manyBirths.filter { $0 != submission.content.birth }
         rest.unknown = unknown
+        rest.folded = folded
         return Fingerprint.of(rest.contentBytes)
     }
 }

@@ -24,6 +24,9 @@ package struct TaskRecord: Sendable {
         var token: FencingToken?
         var time: WallTime
         var unknownTail: [UInt8] = []
+
+        /// About how many bytes the task takes in the lock's table.
+        var lockSizeBytes: Int { Footprint.lockEntrySizeBytes + outcome.reason.utf8.count }
     }
 
     /// The attempts that a record shows.
@@ -33,6 +36,7 @@ package struct TaskRecord: Sendable {
     struct Rarities: Hashable, Sendable {
         var manyBirths: [BirthDot] = []
         var unknown = UnknownFields()
+        var folded = Folded()
     }
 
     /// What a record holds; what every change touches stands together, so that few lines of memory
@@ -80,6 +84,12 @@ package struct TaskRecord: Sendable {
         var unknown: UnknownFields {
             get { rarities?.content.unknown ?? UnknownFields() }
             set { change { $0.unknown = newValue } }
+        }
+
+        /// An array's summary, or a result page's entries.
+        var folded: Folded {
+            get { rarities?.content.folded ?? Folded() }
+            set { change { $0.folded = newValue } }
         }
 
         private mutating func change(_ body: (inout Rarities) -> Void) {

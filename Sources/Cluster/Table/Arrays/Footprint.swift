@@ -1,0 +1,26 @@
+/// What some records take of the things that the cluster can run out of.
+struct Footprint: Hashable, Sendable {
+    /// Records in the table.
+    var rows = 0
+    /// Bytes in the lock's table.
+    var lockSizeBytes = 0
+    /// Memory of result pages.
+    var pageSizeBytes = 0
+
+    /// What an ended task takes in the lock's table beside its reason.
+    static let lockEntrySizeBytes = 80
+    /// The memory of a result page beside its entries: record, spec, dots and index entries.
+    static let emptyPageSizeBytes = 2_048
+
+    static func += (left: inout Footprint, right: Footprint) {
+        left.rows += right.rows
+        left.lockSizeBytes += right.lockSizeBytes
+        left.pageSizeBytes += right.pageSizeBytes
+    }
+
+    static func -= (left: inout Footprint, right: Footprint) {
+        left.rows -= right.rows
+        left.lockSizeBytes -= right.lockSizeBytes
+        left.pageSizeBytes -= right.pageSizeBytes
+    }
+}

@@ -1,0 +1,168 @@
+import Model
+
+/// Which parts each array has in the table, and how far each closed chunk is on its way out.
+///
+/// A closed chunk is unfolded until summary and page hold its result. A complete or stopped one
+/// is then folded, and waits until the table's revision of that moment is stable.
+struct PartIndex: Sendable {
+    private struct Row: Sendable {
+        var id: TaskID
+        var footprint = Footprint(rows: 1)
+        var isClosed = false
+        /// Whether it stays for as long as its array.
+        var isKept = false
+    }
+
+    private struct Parts: Sendable {
+        var chunks: [Int: Row] = [:]
+        var pages: [Int: Row] = [:]
+        var unfolded: Set<Int> = []
+        /// The revision at which each chunk's fold was seen.
+        var folded: [Int: UInt64] = [:]
+        var kept = Footprint()
+    }
+
+    private var arrays: [TaskID: Parts] = [:]
+    /// The arrays that may have folded chunks.
+    private var collectable: Set<TaskID> = []
+    /// The arrays whose unfolded chunks may have been folded by the present event.
+    private var unchecked: Set<TaskID> = []
+    /// Since when parts wait for their array's record.
+    private var orphans: [TaskID: Instant] = [:]
+    /// What all parts take.
+    private(set) var total = Footprint()
+    /// What those take that stay for as long as their arrays.
+    private(set) var kept = Footprint()
+
+    // MARK: Changes of the table
+
+    /// Takes a part's current record.
+    mutating func update(_ part: TaskRecord) {
+        var row = Row(id: part.id)
+        switch part.spec.arrayRole {
+        case .chunk(let chunk):
+            if let close = part.close {
+                row.footprint.lockSizeBytes = close.lockSizeBytes
+                row.isClosed = true
+                row.isKept = ChunkEnd(close.outcome.kind).keepsRow
+                arrays[chunk.array, default: Parts()].unfolded.insert(chunk.number)
+                arrays[chunk.array]?.folded[chunk.number] = nil
+            }
+            let old = arrays[chunk.array, default: Parts()].chunks.updateValue(
+                row, forKey: chunk.number)
+            account(for: row, replacing: old, of: chunk.array)
+        case .results(let array, let page):
+            row.footprint.pageSizeBytes = Footprint.emptyPageSizeBytes + part.results.sizeBytes
+            row.isKept = true
+            let old = arrays[array, default: Parts()].pages.updateValue(row, forKey: page)
+            account(for: row, replacing: old, of: array)
+        case .array, nil: break
+        }
+    }
+
+    /// Forgets the part with this spec.
+    mutating func remove(_ spec: TaskSpec) {
+        guard let array = spec.owningArray else { return }
+        var old: Row?
+        if let number = spec.chunk?.number {
+            old = arrays[array]?.chunks.removeValue(forKey: number)
+            arrays[array]?.unfolded.remove(number)
+            arrays[array]?.folded[number] = nil
+        } else if case .results(_, let page) = spec.arrayRole {
+            old = arrays[array]?.pages.removeValue(forKey: page)
+        }
+        account(for: nil, replacing: old, of: array)
+        guard arrays[array].map({ $0.chunks.isEmpty && $0.pages.isEmpty }) == true else { return }
+        arrays[array] = nil
+        orphans[array] = nil
+    }
+
+    private mutating func account(for new: Row?, replacing old: Row?, of array: TaskID) {
+        if let old { total -= old.footprint }
+        if let new { total += new.footprint }
+        var change = Footprint()
+        if let old, old.isKept { change -= old.footprint }
+        if let new, new.isKept { change += new.footprint }
+        kept += change
+        arrays[array]?.kept += change
+    }
+
+    // MARK: Folding
+
+    /// An array's summary or pages may hold results of its unfolded chunks.
+    mutating func check(_ array: TaskID) {
+        if hasUnfolded(array) { unchecked.insert(array) }
+    }
+
+    /// Takes the arrays that `check` has named, in rising order.
+    mutating func takeUnchecked() -> [TaskID] {
+        guard !unchecked.isEmpty else { return [] }
+        defer { unchecked = [] }
+        return unchecked.sorted()
+    }
+
+    /// Summary and page hold a chunk's result, as of a revision of the table.
+    mutating func markFolded(_ chunk: ChunkID, at revision: UInt64) {
+        arrays[chunk.array]?.unfolded.remove(chunk.number)
+        guard arrays[chunk.array]?.chunks[chunk.number]?.isKept == false else { return }
+        arrays[chunk.array]?.folded[chunk.number] = revision
+        collectable.insert(chunk.array)
+    }
+
+    /// The chunks whose fold was seen up to a revision; the lowest numbers of each array first.
+    mutating func folded(upTo revision: UInt64, atMost count: Int) -> [TaskID] {
+        collectable = collectable.filter { arrays[$0]?.folded.isEmpty == false }
+        var found: [TaskID] = []
+        for array in collectable.sorted() where found.count < count {
+            guard let parts = arrays[array] else { continue }
+            let numbers = parts.folded.filter { $0.value <= revision }.keys.sorted()
+            found += numbers.prefix(count - found.count).compactMap { parts.chunks[$0]?.id }
+        }
+        return found
+    }
+
+    // MARK: Parts without their array
+
+    /// A part is in the table, and its array is not.
+    mutating func awaitArray(_ array: TaskID, from now: Instant) {
+        if orphans[array] == nil { orphans[array] = now }
+    }
+
+    /// Takes the awaited arrays for which `isOver` holds, given since when; in rising order.
+    mutating func takeAwaited(where isOver: (TaskID, Instant) -> Bool) -> [TaskID] {
+        let taken = orphans.filter { isOver($0.key, $0.value) }.keys.sorted()
+        for array in taken { orphans[array] = nil }
+        return taken
+    }
+
+    // MARK: Queries
+
+    /// Whether the table has no parts.
+    var isEmpty: Bool { arrays.isEmpty }
+
+    func id(of chunk: ChunkID) -> TaskID? { arrays[chunk.array]?.chunks[chunk.number]?.id }
+
+    func id(ofPage page: Int, of array: TaskID) -> TaskID? { arrays[array]?.pages[page]?.id }
+
+    /// An array's chunks in rising order.
+    func chunks(of array: TaskID) -> [TaskID] {
+        arrays[array]?.chunks.sorted { $0.key < $1.key }.map(\.value.id) ?? []
+    }
+
+    /// An array's pages in rising order.
+    func pages(of array: TaskID) -> [(number: Int, id: TaskID)] {
+        arrays[array]?.pages.sorted { $0.key < $1.key }.map { ($0.key, $0.value.id) } ?? []
+    }
+
+    func isClosed(_ chunk: ChunkID) -> Bool {
+        arrays[chunk.array]?.chunks[chunk.number]?.isClosed == true
+    }
+
+    func hasUnfolded(_ array: TaskID) -> Bool { arrays[array]?.unfolded.isEmpty == false }
+
+    /// The numbers of an array's unfolded chunks in rising order.
+    func unfolded(of array: TaskID) -> [Int] { arrays[array]?.unfolded.sorted() ?? [] }
+
+    /// What the parts take that stay for as long as the array.
+    func kept(by array: TaskID) -> Footprint { arrays[array]?.kept ?? Footprint() }
+}

@@ -1,0 +1,93 @@
+import CRDT
+import Model
+
+/// This node's own changes of arrays: rows for chunks, and their results folded into summary and pages.
+extension TableReplica {
+    /// A summary of up to so many runs is pushed whole, so that each push makes up for lost ones.
+    private static let wholeSummaryRunsMax = 64
+
+    /// Writes an attempt of a chunk, and creates the chunk's row with it if there is none.
+    mutating func writeAttempt(_ row: AttemptRow, ofChunk id: ChunkID, at now: Instant) {
+        if let task = parts.id(of: id) { return writeAttempt(row, of: task, at: now) }
+        guard let chunk = tasks[id.array]?.queuedChunk(id.number), !isCollected(chunk.birth) else {
+            return
+        }
+        var delta = TaskDelta(chunk)
+        delta.rows = [row]
+        create(delta, at: now)
+    }
+
+    /// Writes a chunk's close, and creates the chunk's row with it if there is none.
+    ///
+    /// A collected chunk gets no row again, but its result is kept: the nodes that knew it may be gone.
+    mutating func close(chunk id: ChunkID, _ close: TaskRecord.Close, at now: Instant) {
+        if let task = parts.id(of: id) { return self.close(task, close, at: now) }
+        guard let array = tasks[id.array], var chunk = array.queuedChunk(id.number) else { return }
+        var delta = TaskDelta(chunk)
+        delta.close = close
+        guard isCollected(chunk.birth) else { return create(delta, at: now) }
+        _ = chunk.join(delta)
+        fold([chunk], into: array, at: now)
+    }
+
+    /// Folds all closed chunks of an array whose results its summary or pages lack.
+    mutating func fold(_ id: TaskID, at now: Instant) {
+        guard let array = tasks[id] else { return }
+        fold(rows(parts.unfolded(of: id), of: id), into: array, at: now)
+        parts.check(id)
+    }
+
+    /// Adds to summary and pages what they lack of the results of some chunks.
+    mutating func fold(_ chunks: [TaskRecord], into array: TaskRecord, at now: Instant) {
+        let lacking = compare(chunks, with: array)
+        // Pages first: a peer that reads of an end in the summary then has the outputs too.
+        for (number, results) in lacking.pages.sorted(by: { $0.key < $1.key }) {
+            let folded = TaskRecord.Folded(page: ResultPage(results))
+            if let page = parts.id(ofPage: number, of: array.id) {
+                mutate(page, at: now) { $0.folded = folded }
+            } else {
+                var delta = TaskDelta(array.emptyPage(number))
+                delta.folded = folded
+                create(delta, at: now)
+            }
+        }
+        guard !lacking.summary.isEmpty else { return }
+        var summary = lacking.summary
+        if array.summary.runs.count <= TableReplica.wholeSummaryRunsMax {
+            summary.join(array.summary)
+        }
+        mutate(array.id, at: now) { $0.folded = TaskRecord.Folded(summary: summary) }
+    }
+
+    /// Notes the chunks whose results the present event has brought into summary and pages.
+    mutating func noteFolds() {
+        for id in parts.takeUnchecked() {
+            guard let array = tasks[id] else { continue }
+            let summary = array.summary
+            let candidates = parts.unfolded(of: id).filter {
+                summary[$0] != nil || $0 >= array.spec.array?.chunkCount ?? 0
+            }
+            for number in compare(rows(candidates, of: id), with: array).held {
+                parts.markFolded(ChunkID(array: id, number: number), at: revision)
+            }
+        }
+    }
+
+    private func compare(_ chunks: [TaskRecord], with array: TaskRecord) -> ChunkFold {
+        ChunkFold(of: chunks, into: array) { number in
+            if let page = resultPage(number, of: array.id) { return page }
+            return isCollected(PartNames(array: array.id).birth(ofPage: number))
+                ? nil : ResultPage()
+        }
+    }
+
+    private func rows(_ numbers: [Int], of array: TaskID) -> [TaskRecord] {
+        numbers.compactMap { chunkRow(ChunkID(array: array, number: $0)) }
+    }
+
+    private mutating func create(_ part: TaskDelta, at now: Instant) {
+        var delta = part
+        delta.dots = [drawDot()]
+        joinOwn(delta, at: now)
+    }
+}
