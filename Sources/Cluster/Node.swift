@@ -29,13 +29,13 @@ package struct Node: Sendable {
 
     // The local components.
     var scheduler: Scheduler
+    var arrays: TaskArrays
     var supervisor: ContainerSupervisor
     var lease: LeaseKeeper
     var writes: PendingWrites
     var queries: TaskQueries
     var logs: LogService
     var trees: TreeService
-    var snapshots: Snapshots
     var features: FeatureGate
     var lifecycle: Lifecycle
     var admin: ClusterAdmin
@@ -76,6 +76,7 @@ package struct Node: Sendable {
         }
         images = ImageReplica(node: id, restored: boot.image, seed: random.next(), at: now)
         scheduler = Scheduler(node: id, configuration: configuration)
+        arrays = TaskArrays(node: id, configuration, table, at: now)
         supervisor = ContainerSupervisor(inheriting: boot.containers, configuration)
         lease = LeaseKeeper(
             node: id, mayRunElsewhere: LockNode.isElsewhere(boot.image, boot.machine))
@@ -87,8 +88,7 @@ package struct Node: Sendable {
         warnings = OperatorWarnings(node: id, configuration: configuration, isCopy: isCopy)
         clock = NodeClock(boot.wallTime, at: now)
         queryCounter = QueryCounter(using: &random)
-        trees = TreeService(configuration, table, counter: queryCounter)
-        snapshots = Snapshots(node: id, timing: BlobTiming(profile: configuration.profile))
+        trees = TreeService(node: id, configuration, table, counter: queryCounter)
         features = FeatureGate(level: configuration.features, restored: boot.image)
         self.random = random
         membership.requiredFeatures = trees.index.requiredFeatures
@@ -99,6 +99,7 @@ package struct Node: Sendable {
         startIfReady(at: now, emit: emit)
         route(event, at: now, emit: emit)
         startIfReady(at: now, emit: emit)
+        if arrays.hasWork, !isSuspended { advanceArrays(at: now, emit: emit) }
         if scheduler.stealer.isPassNeeded { claimTasks(at: now, emit: emit) }
         // Claims end in many ways; only here are all of them accounted for.
         if lifecycle.isHandingOver { continueLeaving(at: now, emit: emit) }
@@ -113,6 +114,7 @@ package struct Node: Sendable {
         next.bringForward(to: images.nextDeadline)
         next.bringForward(to: clock.nextDeadline)
         next.bringForward(to: scheduler.stealer.nextPass)
+        next.bringForward(to: arrays.nextDeadline)
         return next
     }
 
@@ -174,6 +176,7 @@ package struct Node: Sendable {
             perform(expired(timer, at: now), at: now, emit: emit)
         }
         if isDue(scheduler.stealer.nextPass) { scheduler.wake() }
+        arrays.deadlineReached(at: now)
     }
 
     private mutating func expired(_ timer: NodeTimer, at now: Instant) -> [Action] {
@@ -184,7 +187,7 @@ package struct Node: Sendable {
         case .queries(let timer): queries.expired(timer, membership)
         case .logs(let timer): logs.expired(timer, table, membership, &queryCounter, at: now)
         case .trees(let timer): trees.expired(timer, at: now)
-        case .snapshot(let id): snapshots.expired(id, membership, at: now)
+        case .snapshot(let id): trees.snapshots.expired(id, membership, at: now)
         case .lifecycle(let timer): lifecycle.expired(timer, table, lock, membership)
         case .admin(let timer): admin.expired(timer, membership, lock)
         }
@@ -259,6 +262,15 @@ package struct Node: Sendable {
         requireSession(at: now, emit: emit)
     }
 
+    /// Lets the arrays that have changed offer chunks, fold results and close what has ended.
+    private mutating func advanceArrays(at now: Instant, emit: (NodeEffect) -> Void) {
+        for _ in 0..<TaskArrays.stepsMax {
+            let actions = arrays.step(table, scheduler, membership, lock, clock.wall, at: now)
+            guard let actions else { return }
+            perform(actions, at: now, emit: emit)
+        }
+    }
+
     /// Asks the lock for the tasks whose wait is over.
     private mutating func claimTasks(at now: Instant, emit: (NodeEffect) -> Void) {
         let mayClaim =
@@ -266,9 +278,9 @@ package struct Node: Sendable {
             && lock.holdsLease(at: now)
         guard
             var round = scheduler.beginRound(
-                mayClaim: mayClaim, supervisor, table, membership, clock.wall, at: now)
+                mayClaim: mayClaim, supervisor, arrays, table, membership, clock.wall, at: now)
         else { return }
-        while let close = scheduler.advance(&round, table, membership, at: now) {
+        while let close = scheduler.advance(&round, arrays, table, membership, at: now) {
             lock(close, at: now, emit: emit)
         }
         perform(round.request, at: now, emit: emit)

@@ -19,6 +19,9 @@ extension LockNode {
     /// How many operations wait behind the request that is in flight.
     package var queuedCount: Int { client.requests.waitingCount }
 
+    /// How many of this node's operations the leader has yet to answer.
+    package var pendingOperationCount: Int { client.requests.pendingCount }
+
     // MARK: Voters
 
     /// The voters as far as this node knows, sorted.

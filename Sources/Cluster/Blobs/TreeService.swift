@@ -41,6 +41,8 @@ struct TreeService: Sendable {
     private(set) var searches = TreeSearches()
     private(set) var copies: TreeCopies
     private(set) var repair: TreeRepair
+    /// The trees that clients have asked for of running tasks' files.
+    var snapshots: Snapshots
     /// The reachable peers that have `FeatureLevel.files`.
     private var peers: [NodeID] = []
     private var hints: [(tree: BlobDigest, holder: NodeID)] = []
@@ -48,12 +50,16 @@ struct TreeService: Sendable {
     /// Whether the store has said which trees it has; until then peers get no answer.
     private var hasInventory = false
 
-    init(_ configuration: NodeConfiguration, _ table: TableReplica, counter: QueryCounter) {
+    init(
+        node: NodeID, _ configuration: NodeConfiguration, _ table: TableReplica,
+        counter: QueryCounter
+    ) {
         let timing = BlobTiming(profile: configuration.profile)
         mutation = configuration.mutation
         stored = TreeRetention(timing: timing)
         copies = TreeCopies(timing: timing)
         repair = TreeRepair(timing: timing)
+        snapshots = Snapshots(node: node, timing: timing)
         self.counter = counter
         for record in table.records { _ = index.update(record.id, record) }
     }

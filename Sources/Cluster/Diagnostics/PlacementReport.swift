@@ -5,6 +5,8 @@ import Model
 struct PlacementReport {
     /// The task.
     let record: TaskRecord
+    /// Why no node starts another chunk, if the task is an array.
+    let arrayObstacle: String?
     /// The node that reports.
     let node: NodeID
     let members: [NodeStatus]
@@ -24,7 +26,7 @@ struct PlacementReport {
 
     /// Why no reachable member can run a queued task; `nil` when one may.
     var clusterWideObstacle: String? {
-        guard record.state == .queued else { return nil }
+        guard record.state == .queued, arrayObstacle == nil else { return nil }
         // Members with the same reason are listed once.
         var groups: [(reason: Ineligibility, name: String, others: Int)] = []
         for member in members where member.state == .alive || member.state == .suspect {
@@ -46,6 +48,7 @@ struct PlacementReport {
     private func reason(for member: NodeStatus) -> String {
         let state = record.state
         if state.isTerminal { return "the task has ended (\(state.rawValue))" }
+        if let arrayObstacle { return arrayObstacle }
         if state != .queued, let holder = record.latestAttempt?.node {
             if holder == member.id { return absentHolder ?? progress(on: holder) }
             guard scheduler.isClaimVoid(record) else { return "another node has the task" }

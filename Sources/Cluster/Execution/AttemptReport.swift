@@ -156,7 +156,10 @@ struct AttemptReport {
             row.usage = allocation.usage
             row.ended = endTime
         }
-        let write = Action.table(.writeAttempt(id.task, row))
+        // A chunk has no record before its first claim.
+        let chunk = allocation.spec.chunk.map { ChunkID(array: $0.array, number: $0.number) }
+        let write = Action.table(
+            chunk.map { .writeChunkAttempt($0, row) } ?? .writeAttempt(id.task, row))
         return phase == .running || phase.isTerminal ? [write, .replicateLog(id)] : [write]
     }
 

@@ -25,4 +25,12 @@ enum MissingImage {
         return "the image \(name) (\(image.short)) is missing: \(cause); start a node that has "
             + "it, or import or pull it again"
     }
+
+    /// The least time for which a task's newest attempts have lacked its image: their backoffs.
+    static func timeWaited(by record: TaskRecord) -> Duration {
+        guard let image = record.spec.rootfs.imageDigest else { return .zero }
+        let count = record.attempts.reversed().prefix { $0.started == nil }
+            .count { $0.reason.hasPrefix(text(image, "")) }
+        return (0..<count).dropLast().reduce(.zero) { $0 + RestartBackoff.delay(doublings: $1) }
+    }
 }

@@ -106,7 +106,9 @@ struct PendingWrites: Sendable {
         if record.isCancelRequested, table.isRefused(task) {
             return refusedLocally(task, hasPeers: hasPeers, at: now)
         }
-        guard record.state == .queued else { return [.table(.cancel(task))] }
+        guard record.state == .queued, record.spec.array == nil else {
+            return [.table(.cancel(task))]
+        }
         let close = LockEvent.close(task, nil, TaskOutcome(kind: .canceled), birth: record.birth)
         return [.table(.cancel(task)), .lock(close)]
     }

@@ -48,6 +48,8 @@ enum Action {
     case replicateLog(ContainerID)
     /// End every container of this node.
     case endAllContainers(because: EndCause)
+    /// End this node's containers that run chunks of a canceled array.
+    case endChunks(of: TaskID)
     /// A container that no session kept has ended; guard and session may have waited for that.
     case unleasedContainerEnded
     /// The node stays in the cluster after all, and takes work again.

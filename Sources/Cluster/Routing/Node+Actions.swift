@@ -38,6 +38,10 @@ extension Node {
             for id in supervisor.claims() {
                 supervisor(.end(id, because: cause), at: now, emit: emit)
             }
+        case .endChunks(let array):
+            for id in supervisor.claims(where: { $0.spec.owningArray == array }) {
+                supervisor(.end(id, because: .canceled), at: now, emit: emit)
+            }
         case .unleasedContainerEnded:
             perform(lease.armGuardIfSafe(supervisor), at: now, emit: emit)
             openSessionIfSafe(at: now, emit: emit)

@@ -78,9 +78,12 @@ extension Node {
         emit: (NodeEffect) -> Void
     ) {
         emit(.observe(.claimGranted(claim.task, claim.token)))
+        let record = arrays.granted(claim.task, table, at: now)
+        let failure = record.flatMap { arrays.failure(of: $0, at: now) }
         let isUsable = lifecycle.phase == .active && lock.session?.id == session
         let actions = scheduler.granted(
-            claim, session, count, table.record(claim.task), membership, isUsable: isUsable)
+            claim, session, count, record, membership, isUsable: isUsable,
+            failure: failure)
         perform(actions, at: now, emit: emit)
     }
 
@@ -100,7 +103,8 @@ extension Node {
         case .collected:
             scheduler.withdraw(task)
             // Perhaps under a birth that this node does not know.
-            table(.collectedElsewhere(task), at: now, emit: emit)
+            let event = arrays.collectedInLock(task, wall: clock.wall.time(at: now), at: now)
+            table(event, at: now, emit: emit)
         }
     }
 
@@ -112,7 +116,7 @@ extension Node {
         scheduler.withdraw(task)
         guard table.record(task)?.outcome == nil else { return }
         let wall = clock.wall.time(at: now)
-        table(.close(task, outcome, token: token, wall: wall), at: now, emit: emit)
+        table(arrays.closedInLock(task, outcome, token, wall: wall, at: now), at: now, emit: emit)
     }
 
     /// Tells the lock which of its ended tasks the table has collected.

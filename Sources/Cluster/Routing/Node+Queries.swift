@@ -46,8 +46,8 @@ extension Node {
 
     /// What is known about a task; `nil` when there is no such task here.
     package func task(_ id: TaskID) -> TaskStatus? {
-        guard let record = table.record(id) else { return nil }
-        return StatusReport.task(record, QuorumLoss(lock, membership), membership, scheduler)
+        guard let record = table.record(id), !record.isResultPage else { return nil }
+        return status(of: record, QuorumLoss(lock, membership))
     }
 
     /// The tasks in some states among the next `listedMax` of all, in order of submission.
@@ -58,18 +58,28 @@ extension Node {
     ) -> (found: [TaskStatus], next: TaskID?) {
         let quorumLoss = QuorumLoss(lock, membership)
         let (records, next) = table.records(from: first, atMost: Node.listedMax)
-        let found = records.filter { states.contains($0.state) }
-        return (found.map { StatusReport.task($0, quorumLoss, membership, scheduler) }, next)
+        let found = records.filter { states.contains(arrays.state(of: $0)) }
+        return (found.map { status(of: $0, quorumLoss) }, next)
+    }
+
+    private func status(of record: TaskRecord, _ quorumLoss: QuorumLoss?) -> TaskStatus {
+        var status = StatusReport.task(record, quorumLoss, membership, scheduler)
+        arrays.report(record.spec.owningArray ?? record.id)?.complete(&status)
+        return status
     }
 
     /// How many tasks are known, by their state.
-    package var taskCounts: [TaskState: Int] { table.stateCounts }
+    package var taskCounts: [TaskState: Int] { arrays.stateCounts(table) }
 
     /// The tasks whose ID begins or ends with `fragment`, at most a handful, in rising order.
     package func find(_ fragment: String) -> [TaskID] { table.ids(matching: fragment) }
 
     /// Whether the lock has committed the task's end, as far as this node knows.
-    package func hasEnded(_ id: TaskID) -> Bool { table.record(id)?.outcome != nil }
+    ///
+    /// An array has ended once this node also has all its results: `endedChunks` is final then.
+    package func hasEnded(_ id: TaskID) -> Bool {
+        arrays.report(id)?.hasEnded ?? (table.record(id)?.outcome != nil)
+    }
 
     /// A task's newest attempt, when the node with the output of this earlier one is unreachable.
     package func attempt(afterLost token: FencingToken, of id: TaskID) -> FencingToken? {
@@ -93,11 +103,35 @@ extension Node {
 
     private func placement(of record: TaskRecord, at now: Instant) -> PlacementReport {
         let quorumLoss = QuorumLoss(lock, membership)
+        let array = arrays.report(record.id)
         return PlacementReport(
-            record: record, node: id, members: nodes(at: now), scheduler: scheduler,
+            record: array?.troubledChunk.flatMap(table.chunkRow) ?? record,
+            arrayObstacle: array?.obstacle, node: id, members: nodes(at: now), scheduler: scheduler,
             images: images, quorumLoss: quorumLoss,
             absentHolder: StatusReport.absentHolder(of: record, quorumLoss, membership, scheduler),
             isLeaseHeld: lock.holdsLease(at: now), stuckCount: supervisor.stuckCount)
+    }
+
+    // MARK: Arrays
+
+    /// A chunk, by its row or by what the array keeps of it; `nil` when there is no such chunk.
+    package func chunk(_ id: ChunkID) -> TaskStatus? {
+        table.chunk(id).map { status(of: $0, QuorumLoss(lock, membership)) }
+    }
+
+    /// The chunk that a row belongs to; `nil` for any other ID.
+    package func chunkID(of task: TaskID) -> ChunkID? {
+        table.record(task)?.spec.chunk.map { ChunkID(array: $0.array, number: $0.number) }
+    }
+
+    /// The chunks that have run, and for which `chunk` gives the committed result with its outputs.
+    package func endedChunks(of array: TaskID) -> [ClosedRange<Int>] {
+        arrays.report(array)?.endedChunks ?? []
+    }
+
+    /// The members of an array that are in some states.
+    package func members(of array: TaskID, in states: Set<TaskState>) -> MemberIndices {
+        arrays.report(array)?.members(in: states) ?? MemberIndices()
     }
 
     // MARK: Images
@@ -187,14 +221,15 @@ extension Node {
             NodeQueue(name: "effects that nobody has performed", count: effects.count, countMax: 0),
             NodeQueue(
                 name: "candidates to steal", count: scheduler.stealer.candidateCount,
-                countMax: table.heldMax),
+                countMax: table.heldMax + arrays.offeredCount),
             NodeQueue(
                 name: "rumours", count: membership.rumourCount,
                 countMax: GossipConfiguration.rumoursMax),
             NodeQueue(
                 name: "writes of the lock that the disk has not taken",
                 count: lock.unwrittenCount, countMax: LockNode.unwrittenCountMax),
-            NodeQueue(name: "snapshots", count: snapshots.count, countMax: Snapshots.countMax),
+            NodeQueue(
+                name: "snapshots", count: trees.snapshots.count, countMax: Snapshots.countMax),
         ] + table.queues + trees.queues
     }
 }

@@ -55,7 +55,7 @@ extension Node {
         case .locateTree(let tree):
             try locate(tree, for: .client(id))
         case .snapshot(let task, let path):
-            try snapshots.take(
+            try trees.snapshots.take(
                 of: task, path: path, for: id, table, membership, &queryCounter, at: now)
         case .drain:
             lifecycle.drain(for: id)
@@ -114,6 +114,7 @@ extension Node {
             spec, as: task, known: table.record(task)?.spec, ack: ack, images.catalog,
             membership.members)
         if spec.files != nil, !submission.isRepeat, let refusal = features.refusal { throw refusal }
+        if !submission.isRepeat, let refusal = arrays.refusal(of: spec) { throw refusal }
         return submission
     }
 

@@ -12,6 +12,8 @@ extension Node {
             emit(.persist(rows, tickets.issue(for: .table(ticket))))
         case .changed(let task):
             indexTrees(of: task, at: now, emit: emit)
+            perform(arrays.changed(task, table, at: now), at: now, emit: emit)
+            guard table.record(task)?.isResultPage != true else { break }
             reconsider(task, at: now, emit: emit)
             emit(.observe(.taskChanged(task)))
         case .stored(let task, let copies):
@@ -59,10 +61,17 @@ extension Node {
     mutating func reconsider(_ task: TaskID, at now: Instant, emit: (NodeEffect) -> Void) {
         let record = table.record(task)
         scheduler.trackHolder(of: task, record)
-        guard let record else { return }
+        guard let record else {
+            arrays.setAside(task, at: now)
+            return
+        }
+        guard !record.isResultPage else { return }
+        if record.spec.array != nil {
+            return arrays.review(task, .met, isHeldBack: !record.spec.dependencies.isEmpty, at: now)
+        }
         if let token = record.latestAttempt?.token {
             let claim = ContainerID(task: task, token: token)
-            if record.isCancelRequested {
+            if record.isCancelRequested || arrays.isCanceled(record) {
                 supervisor(.end(claim, because: .canceled), at: now, emit: emit)
             }
             // Even if it looks queued: a copy of this node may have reported the attempt as lost.
@@ -71,6 +80,7 @@ extension Node {
                 return table(.writeAttempt(task, row), at: now, emit: emit)
             }
         }
+        guard arrays.admits(record) else { return scheduler.withdraw(task) }
         scheduler.review(record, membership, at: now, using: &random)
     }
 
@@ -86,6 +96,7 @@ extension Node {
         emit: (NodeEffect) -> Void
     ) {
         scheduler.trackHolder(of: task, nil)
+        perform(arrays.collected(task, at: now), at: now, emit: emit)
         indexTrees(of: task, at: now, emit: emit)
         perform(writes.collected(task, table), at: now, emit: emit)
         lock(.collected(births), at: now, emit: emit)

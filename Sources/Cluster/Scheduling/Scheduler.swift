@@ -21,6 +21,8 @@ struct Scheduler: Sendable {
         case yielded(TaskID, until: Instant)
         /// The task needs no claim, or is about to be offered afresh.
         case withdrawn(TaskID)
+        /// A chunk without a row may be claimed, and could have been for some time.
+        indirect case chunkOffered(TaskID, Resources, waited: Duration)
     }
 
     /// One pass over the candidates, and the claims that it has gathered.
@@ -82,6 +84,10 @@ struct Scheduler: Sendable {
             return [.notice(.warning, "task \(task): \(reason); \(consequence)")]
         case .yielded(let task, let end): stealer.postpone(task, until: end)
         case .withdrawn(let task): withdraw(task)
+        case .chunkOffered(let task, let resources, let waited):
+            let generator = SeededGenerator(seed: node.value.low ^ task.value.low)
+            stealer.offer(
+                chunk: task, resources: resources, waited: waited, at: now, generator: generator)
         }
         return []
     }
@@ -164,8 +170,8 @@ struct Scheduler: Sendable {
     ///
     /// If a large task keeps being overtaken and it is this node's turn, room is kept for it.
     mutating func beginRound(
-        mayClaim: Bool, _ supervisor: ContainerSupervisor, _ table: TableReplica,
-        _ membership: Membership, _ clock: WallClock, at now: Instant
+        mayClaim: Bool, _ supervisor: ContainerSupervisor, _ arrays: TaskArrays,
+        _ table: TableReplica, _ membership: Membership, _ clock: WallClock, at now: Instant
     ) -> Round? {
         guard let pass = stealer.beginPass(mayAsk: mayClaim, at: now) else { return nil }
         let overtaken = stealer.passedTasks(in: pass, at: now)
@@ -173,7 +179,8 @@ struct Scheduler: Sendable {
             let turns = RoomTurns(
                 holders, stuck: supervisor.stuckResources, table, membership, clock)
             let own = overtaken.first { passed in
-                table.record(passed.task).map { turns.isOwnTurn(for: passed, $0.spec) } ?? false
+                let spec = arrays.candidate(passed.task, table)?.spec
+                return spec.map { turns.isOwnTurn(for: passed, $0) } ?? false
             }
             if let own { stealer.keepRoom(for: own) }
         }
@@ -185,12 +192,13 @@ struct Scheduler: Sendable {
     /// - Returns: The close of a canceled task, which needs no claim: give it to the lock, then call
     ///   again. `nil` when the round is complete.
     mutating func advance(
-        _ round: inout Round, _ table: TableReplica, _ membership: Membership, at now: Instant
+        _ round: inout Round, _ arrays: TaskArrays, _ table: TableReplica, _ membership: Membership,
+        at now: Instant
     ) -> LockEvent? {
         while round.batch.count < Stealer.batchMax,
             let choice = stealer.next(of: &round.pass, at: now)
         {
-            guard let record = table.record(choice.task) else { continue }
+            guard let record = arrays.candidate(choice.task, table) else { continue }
             if record.isCancelRequested, !record.state.isTerminal {
                 return closeCanceled(record, membership, at: now)
             }
@@ -206,9 +214,10 @@ struct Scheduler: Sendable {
     /// The lock granted a claim: the task is run, closed, or released again.
     ///
     /// `isUsable` says that the node is active, and that the grant is for its current session.
+    /// `failure` is how the task ends if it is known that it cannot start.
     mutating func granted(
         _ id: ContainerID, _ session: SessionID, _ count: AttemptCount, _ record: TaskRecord?,
-        _ membership: Membership, isUsable: Bool
+        _ membership: Membership, isUsable: Bool, failure: TaskOutcome?
     ) -> [Action] {
         let reserved = stealer.answered(id.task)
         withdraw(id.task)
@@ -226,6 +235,7 @@ struct Scheduler: Sendable {
         if record.isCancelRequested {
             return [.lock(.close(id.task, id.token, TaskOutcome(kind: .canceled)))]
         }
+        if let failure { return [.lock(.close(id.task, id.token, failure))] }
         // Any node may claim a task only to close it, and reserves nothing for that. If a newer
         // row made the task runnable meanwhile, neither eligibility nor room has been checked.
         let spec = record.spec
@@ -301,7 +311,7 @@ struct Scheduler: Sendable {
     // MARK: Rules
 
     /// Whether no other node works on the task, as far as this one can tell.
-    private func isUnattended(_ record: TaskRecord, _ membership: Membership) -> Bool {
+    func isUnattended(_ record: TaskRecord, _ membership: Membership) -> Bool {
         guard record.outcome == nil else { return false }
         guard let attempt = record.latestAttempt, record.state != .queued else { return true }
         // The holder reported an end but has not closed the task; somebody must.

@@ -25,12 +25,20 @@ struct StealQueue: Sendable {
         ///
         /// Room is of no use then. Who frees the task offers it anew.
         fileprivate(set) var isHeld = false
+        /// Whether it is a chunk from an array's window.
+        ///
+        /// Even nodes of one rank then prefer different ones, so that they do not all ask for the first.
+        fileprivate var isChunk = false
         /// Where it stands in `order`.
         fileprivate var position: Int
 
         /// When it is this task's turn on this node: under a backlog each node prefers what others
         /// pass over, but none passes over a task for ever that fits.
-        var turn: Instant { since + StealQueue.rankAge * Int(lag) }
+        var turn: Instant {
+            since + StealQueue.rankAge * Int(lag) + (isChunk ? fractionAge : .zero)
+        }
+
+        private var fractionAge: Duration { .milliseconds(Int((lag - lag.rounded(.down)) * 1_000)) }
 
         /// Whether its turn comes first; ties go to the one that this node saw first.
         func precedes(_ other: Candidate) -> Bool {
@@ -111,6 +119,12 @@ struct StealQueue: Sendable {
 
     /// Somebody holds a task; nothing happens when it is not there.
     mutating func markHeld(_ task: TaskID) { candidates[task]?.isHeld = true }
+
+    /// A task that was just inserted is a chunk, whose wait has begun earlier.
+    mutating func markChunk(_ task: TaskID, claimableSince start: Instant) {
+        candidates[task]?.isChunk = true
+        candidates[task]?.notBefore = start
+    }
 
     /// So many void rests are not worth the work.
     static let restsSlack = 4_096

@@ -83,6 +83,19 @@ package struct Stealer: Sendable {
         isPassNeeded = true
     }
 
+    /// Offers a chunk of an array that could have been claimed for some time already.
+    ///
+    /// Only a few of an array's chunks are candidates at once. The wait counts from that earlier
+    /// time, as it would in a backlog of plain tasks, but the place in the order counts from `now`.
+    mutating func offer(
+        chunk: TaskID, resources: Resources, waited: Duration, at now: Instant,
+        generator: SeededGenerator
+    ) {
+        queue.insert(chunk, resources: resources, at: now, generator: generator)
+        queue.markChunk(chunk, claimableSince: now - waited)
+        isPassNeeded = true
+    }
+
     /// The task is not to be claimed before `instant`.
     package mutating func postpone(_ task: TaskID, until instant: Instant) {
         queue.postpone(task, until: instant)
@@ -192,7 +205,7 @@ package struct Stealer: Sendable {
     /// When a task may be claimed with the load that the node has now.
     private func earliestClaim(of candidate: StealQueue.Candidate) -> Instant {
         // Who had to wait for the lock waits for its turn after that: else all would ask at once.
-        max(candidate.since, candidate.notBefore)
+        candidate.notBefore
             + wait(for: candidate.resources, lag: candidate.lag, candidate.generator)
     }
 

@@ -14,4 +14,10 @@ package enum NodeMutation: String, MutationSwitch {
     case acknowledgesBeforeCopy
     /// Makes no new copy of a file tree when a holder is lost.
     case skipsRepair
+    /// Lets a chunk start for every closed one, also a stopped or a later one.
+    case countsStoppedChunks
+    /// Closes a canceled array without closing its chunks.
+    case endsArrayOnFlag
+    /// Takes a chunk that the lock has collected for complete.
+    case takesCollectedAsComplete
 }

@@ -12,13 +12,16 @@ package struct TaskSummary: Sendable {
     package var labels: [String]
     /// When it ended, as its status shows it; `nil` until its state is terminal.
     package var ended: WallTime?
+    /// How far its members have come, if it is an array.
+    package var array: ArrayStatus?
 
     /// How many tasks one page holds; the node does nothing else meanwhile.
     static let pageCountMax = 1_024
 
-    init(_ record: TaskRecord) {
+    init(_ record: TaskRecord, _ arrays: TaskArrays) {
         id = record.id
-        state = record.state
+        state = arrays.state(of: record)
+        array = arrays.report(record.id)?.status
         name = record.spec.name
         labels = record.spec.labels
         ended = state.isTerminal ? record.latestAttempt?.ended ?? record.closed : nil
@@ -29,6 +32,6 @@ extension Node {
     /// One page of all tasks in order of submission, and where the next page begins.
     package func taskSummaries(from first: TaskID?) -> (found: [TaskSummary], next: TaskID?) {
         let (records, next) = table.records(from: first, atMost: TaskSummary.pageCountMax)
-        return (records.map(TaskSummary.init), next)
+        return (records.map { TaskSummary($0, arrays) }, next)
     }
 }

@@ -161,6 +161,9 @@ struct RequestQueue: Sendable {
     /// How many operations are queued or postponed.
     var waitingCount: Int { queue.count + postponed.count }
 
+    /// How many operations wait or are in flight.
+    var pendingCount: Int { waitingCount + (inFlight?.request.operations.count ?? 0) }
+
     /// A key-ring change goes alone: it is identified by the index of its log entry, and it may
     /// have to wait for a change of voters.
     private var nextBatch: [LockOperation] {

@@ -1,0 +1,244 @@
+import Model
+
+/// One array as a node sees it: its progress, whether it is stopped, and what the node does next.
+struct TrackedArray: Sendable {
+    /// A chunk that ran for less is followed without a steal delay, which would cost much of its time.
+    private static let shortRun: Duration = .seconds(1)
+
+    let names: PartNames
+    private let mutation: NodeMutation?
+    /// Whether this node can run the chunks at all.
+    private let isEligible: Bool
+    private(set) var progress: ArrayProgress
+    private var window = ChunkWindow()
+    private var closer: ArrayCloser
+    var startFailures: StartFailures
+    /// Rows that the scheduler was denied because the gate was shut.
+    private var parked = NumberSet()
+    private(set) var isCanceled = false
+    /// The array's committed close.
+    private(set) var outcome: TaskOutcome?
+    /// How the array fails because a parent was collected.
+    private var orphanedOutcome: TaskOutcome?
+    /// Whether its dependencies, or a bulk cancel, keep the array from starting chunks.
+    private(set) var isHeldBack = true
+    /// When the first chunk started, of those that this node has seen.
+    private(set) var started: WallTime?
+    /// Whether the wait for results is over, after the last chunk's close.
+    private var hasAllResults = false
+    private var isChanged = false
+
+    init(
+        _ id: TaskID, _ spec: ArraySpec, isEligible: Bool, inputsWait: Duration,
+        mutation: NodeMutation?, at now: Instant
+    ) {
+        names = PartNames(array: id)
+        self.mutation = mutation
+        self.isEligible = isEligible
+        progress = ArrayProgress(spec)
+        closer = ArrayCloser(at: now)
+        startFailures = StartFailures(wait: inputsWait)
+    }
+
+    // MARK: Events
+
+    /// Takes in the array's own record.
+    mutating func update(array record: TaskRecord, at now: Instant) {
+        var isNews = isCanceled != record.isCancelRequested || outcome != record.outcome
+        isCanceled = record.isCancelRequested
+        outcome = record.outcome
+        for run in record.summary.runs where progress.close(Range(run.chunks), as: run.end) {
+            isNews = true
+        }
+        closer.folded()
+        if isNews { madeProgress(at: now) }
+    }
+
+    /// Takes in a result page.
+    mutating func update(_ page: ResultPage, number: Int, at now: Instant) {
+        guard progress.read(page, number: number) else { return }
+        if started == nil { started = page.entries.compactMap(\.result.started).min() }
+        madeProgress(at: now)
+    }
+
+    /// Takes in a chunk's row; returns whether the stealer had the chunk as one without a row.
+    mutating func update(row: TaskRecord, number: Int, node: NodeID, at now: Instant) -> Bool {
+        let attempt = row.latestAttempt
+        if let time = attempt?.started { started = min(started ?? time, time) }
+        isChanged = true
+        guard let outcome = row.outcome else {
+            progress.setOpenRow(number, to: row.state)
+            if row.state == .queued { closer.released(number) }
+            return window.remove(number)
+        }
+        let isNews =
+            outcome.kind == .canceled && attempt == nil
+            ? progress.close(number..<number + 1, as: .stopped) : progress.read(outcome, of: number)
+        if isNews { madeProgress(at: now) }
+        if isNews, attempt?.node == node, let start = attempt?.started, let end = attempt?.ended,
+            end - start < Self.shortRun
+        {
+            window.slotFreed()
+        }
+        parked.remove(number)
+        return window.remove(number)
+    }
+
+    /// A chunk's row was collected, which says nothing about its result.
+    mutating func rowRemoved(_ number: Int, at now: Instant) {
+        guard !progress.closed.contains(number) else { return }
+        progress.setOpenRow(number, to: nil)
+        window.setAside(number, at: now)
+        isChanged = true
+    }
+
+    /// The lock has answered a claim of a chunk without a row.
+    mutating func answered(_ number: Int, at now: Instant) { window.setAside(number, at: now) }
+
+    /// Takes in what the array's dependencies have come to.
+    mutating func review(_ verdict: DependencyVerdict, isHeldBack: Bool, at now: Instant) {
+        self.isHeldBack = isHeldBack
+        guard case .parentCollected(let outcome) = verdict, orphanedOutcome == nil else { return }
+        orphanedOutcome = outcome
+        madeProgress(at: now)
+    }
+
+    /// Whether a chunk may start; if not, a later step names its row in `admitted` when it may.
+    mutating func admits(_ number: Int) -> Bool {
+        if mayStartChunks, number < gateEnd { return true }
+        if !isStopped { parked.insert(number) }
+        return false
+    }
+
+    /// Works out what the node does next for the array.
+    mutating func step(
+        _ context: ArrayContext, _ table: TableReplica, isAttended: (TaskRecord) -> Bool
+    ) -> ArrayStep {
+        var step = ArrayStep()
+        let id = names.array
+        offerChunks(context, into: &step)
+        closer.fold(isNeeded: table.hasUnfoldedChunks(of: id), context, into: &step)
+        if isOver {
+            let hasAll = closer.hasAllResults(progress, context, into: &step)
+            if hasAll, !hasAllResults { (hasAllResults, isChanged) = (true, true) }
+            if hasAll, outcome == nil { closer.close(as: finalOutcome, context, into: &step) }
+        } else {
+            closer.giveUpCollected(
+                progress, isCollected: { table.isCollected(ChunkID(array: id, number: $0)) },
+                context, into: &step)
+            if isStopped {
+                closer.stopChunks(
+                    progress,
+                    isAttended: {
+                        table.chunkRow(ChunkID(array: id, number: $0)).map(isAttended) ?? false
+                    }, context, into: &step)
+            }
+        }
+        step.isChanged = isChanged
+        isChanged = false
+        return step
+    }
+
+    /// Takes back all offers, and returns them.
+    mutating func withdrawAll() -> [Int] { window.withdrawAll() }
+
+    // MARK: Queries
+
+    /// How many chunks the stealer has that have no row.
+    var offeredCount: Int { window.offered.count }
+
+    /// Whether this node would claim chunks, if there are any.
+    var wantsChunks: Bool { isEligible && mayStartChunks && hasUnbegunChunks }
+
+    /// Whether a chunk is neither closed nor has a row.
+    var hasUnbegunChunks: Bool { progress.begun.count < progress.spec.chunkCount }
+
+    /// Whether the array is open, and a chunk has started.
+    var isRunning: Bool { outcome == nil && (started != nil || !progress.finished.isEmpty) }
+
+    /// Whether no chunk runs or will start.
+    var isOver: Bool {
+        progress.hasEnded || wasNeverRunnable || mutation.isOn(.endsArrayOnFlag) && isCanceled
+    }
+
+    /// Whether the array's close and all its results are on this node.
+    var hasEnded: Bool {
+        outcome != nil && isOver && (hasAllResults || progress.unreadable.isEmpty)
+    }
+
+    /// Whether this node starts no more chunks, and closes them instead.
+    ///
+    /// A stopped chunk is proof enough: the cancel flag may have been lost with the node that raised it.
+    var isStopped: Bool {
+        isCanceled || hasTooManyFailures || orphanedOutcome != nil || outcome != nil
+            || progress.hasStoppedChunks && !mutation.isOn(.countsStoppedChunks)
+    }
+
+    /// Why no more chunks start, if the array was stopped before its last one.
+    var stopReason: String? {
+        if wasNeverRunnable { return outcome?.reason }
+        guard isStopped, progress.finished.count < progress.spec.chunkCount else { return nil }
+        if isCanceled || outcome?.kind == .canceled { return "the array was canceled" }
+        if hasTooManyFailures { return "--max-failures \(progress.spec.failuresMax) was reached" }
+        return (orphanedOutcome ?? outcome)?.reason ?? "the array was stopped"
+    }
+
+    // MARK: Rules
+
+    private var mayStartChunks: Bool { !isHeldBack && !isStopped }
+
+    private var gateEnd: Int {
+        guard mutation.isOn(.countsStoppedChunks) else { return progress.gateEnd }
+        return min(progress.spec.parallelMax + progress.closed.count, progress.spec.chunkCount)
+    }
+
+    private var hasTooManyFailures: Bool {
+        progress.certainFailureCount >= progress.spec.failuresMax
+    }
+
+    /// Whether the array was closed for a dependency that can never be met.
+    ///
+    /// Only that close of a canceled array has a reason. It needs no closes of chunks, since no node
+    /// can have started one.
+    private var wasNeverRunnable: Bool {
+        outcome.map { $0.kind == .canceled && !$0.reason.isEmpty } ?? false
+    }
+
+    /// How an array that is over has ended.
+    private var finalOutcome: TaskOutcome {
+        let spec = progress.spec
+        let isWhole = progress.finished.count == spec.chunkCount
+        if !isWhole, isCanceled || !hasTooManyFailures {
+            return (isCanceled ? nil : orphanedOutcome) ?? TaskOutcome(kind: .canceled)
+        }
+        let (failed, lost) = (progress.failedMemberCount, progress.lostMemberCount)
+        guard failed + lost > 0 else {
+            return TaskOutcome(kind: .complete, exit: ExitStatus(code: 0))
+        }
+        var reason = "\(failed + lost) of \(spec.indices.count) members failed"
+        if lost > 0 { reason += " (\(lost) lost)" }
+        if !isWhole { reason += "; stopped at --max-failures \(spec.failuresMax)" }
+        return TaskOutcome(kind: .failed, exit: ExitStatus(code: 1), reason: reason)
+    }
+
+    private mutating func madeProgress(at now: Instant) {
+        closer.madeProgress(at: now)
+        isChanged = true
+    }
+
+    private mutating func offerChunks(_ context: ArrayContext, into step: inout ArrayStep) {
+        guard mayStartChunks else { return step.withdrawn = window.withdrawAll() }
+        step.admitted = Array(parked.parts(of: 0..<gateEnd).joined().prefix(ArrayCloser.batchMax))
+        if let last = step.admitted.last {
+            parked.remove(0..<last + 1)
+            step.wake(at: context.soon)
+        }
+        guard isEligible else { return }
+        step.withdrawn = window.withdraw(progress.begun)
+        step.waitsToBegin = !context.mayBegin
+        step.offered = window.refill(
+            count: context.mayBegin ? context.windowCount - window.offered.count : 0,
+            below: gateEnd, progress.begun, retryFactor: 1 + context.rank, at: context.now)
+        step.wake(at: window.nextDeadline)
+    }
+}
