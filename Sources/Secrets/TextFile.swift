@@ -64,23 +64,14 @@ package struct TextFile: Sendable {
 
     /// Reads the content of a file.
     package init(bytes: [UInt8]) throws(Failure) {
-        guard var rest = TextFile.utf8(bytes)?[...], !rest.contains(0) else { throw .notText }
-        // DOS tools end a file with Ctrl-Z.
-        if rest.last == 0x1A { rest.removeLast() }
-        var lines: [Line] = []
-        while !rest.isEmpty {
-            var line = rest.prefix { $0 != 0x0A && $0 != 0x0D }
-            rest = rest.dropFirst(line.count)
-            rest = rest.dropFirst(rest.starts(with: [0x0D, 0x0A]) ? 2 : 1)
-            // Concatenated files have byte order marks in the middle.
-            while line.starts(with: [0xEF, 0xBB, 0xBF]) { line = line.dropFirst(3) }
+        var reader = TextLineReader()
+        guard let lines = try? reader.lines(in: bytes, isLast: true) else { throw .notText }
+        self.lines = lines.enumerated().map { position, line in
             let valid = String(validating: line, as: UTF8.self)
-            lines.append(
-                Line(
-                    number: lines.count + 1, text: valid ?? String(decoding: line, as: UTF8.self),
-                    isUTF8: valid != nil))
+            return Line(
+                number: position + 1, text: valid ?? String(decoding: line, as: UTF8.self),
+                isUTF8: valid != nil)
         }
-        self.lines = lines
     }
 
     /// The lines without surrounding blanks, each ended by LF: the form that PEM parsers need.
@@ -91,29 +82,5 @@ package struct TextFile: Sendable {
         var scalars = text.unicodeScalars.drop(while: \.properties.isWhitespace)
         while scalars.last?.properties.isWhitespace == true { scalars = scalars.dropLast() }
         return String(String.UnicodeScalarView(scalars))
-    }
-
-    /// Converts UTF-16 and UTF-32 to UTF-8; `nil` when they are broken.
-    ///
-    /// Without a byte order mark, the NUL bytes of a first ASCII character give the encoding away.
-    private static func utf8(_ bytes: [UInt8]) -> [UInt8]? {
-        for (width, isBigEndian) in [(4, false), (4, true), (2, false), (2, true)] {
-            func unit(at offset: Int) -> UInt32 {
-                let part = bytes[offset..<(offset + width)]
-                return (isBigEndian ? Array(part) : part.reversed()).reduce(0) {
-                    $0 << 8 | UInt32($1)
-                }
-            }
-            guard bytes.count >= width, unit(at: 0) == 0xFEFF || (1..<0x80).contains(unit(at: 0))
-            else { continue }
-            guard bytes.count.isMultiple(of: width) else { return nil }
-            let units = stride(from: 0, to: bytes.count, by: width).map(unit)
-            let text =
-                width == 4
-                ? String(validating: units, as: UTF32.self)
-                : String(validating: units.map { UInt16($0) }, as: UTF16.self)
-            return text.map { Array($0.utf8) }
-        }
-        return bytes
     }
 }
