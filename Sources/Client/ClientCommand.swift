@@ -14,7 +14,7 @@ struct ClientCommand: AsyncParsableCommand {
         discussion: """
             The client can talk to any node of the cluster. It uses --node, then the MAGPIE_NODE \
             environment variable, then the socket of the daemon on this machine. You can shorten \
-            a task ID to a unique prefix or suffix.
+            a task ID to a unique prefix or suffix. ID_17 names member 17 of an array.
 
             'run', 'wait' and 'exec' exit with the program's exit code, or with:
               124    the task timed out, and its program exited with 0
@@ -29,7 +29,7 @@ struct ClientCommand: AsyncParsableCommand {
         subcommands: [
             RunCommand.self, NodesCommand.self, ListCommand.self, StatusCommand.self,
             LogsCommand.self, CopyCommand.self, EventsCommand.self, CancelCommand.self,
-            WaitCommand.self,
+            WaitCommand.self, RetryCommand.self,
             WhyCommand.self, KillCommand.self, StatsCommand.self, ExecCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,
         ])

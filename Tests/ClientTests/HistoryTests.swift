@@ -60,8 +60,11 @@ import Testing
         ]
         try await withNode { connection in
             for row in rows {
-                var lines = try await ListCommand.parse(row.words)
-                    .table(connection, columns: row.columns, now: HistoryTests.now)
+                var lines: [String] = []
+                try await ListCommand.parse(row.words)
+                    .table(connection, columns: row.columns, now: HistoryTests.now) {
+                        lines.append($0)
+                    }
                 if let last = row.last { #expect(lines.popLast() == last) }
                 let length = row.columns == nil ? 36 : 12
                 let numbers = lines.dropFirst().map { Int($0.prefix(length).suffix(12)) ?? -1 }

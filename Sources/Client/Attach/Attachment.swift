@@ -21,6 +21,8 @@ struct Attachment {
     var selection: [String] = []
     /// Puts times before lines, if asked to.
     var stamps: LineTimestamper?
+    /// Whether the task has dependencies, which a person is told about.
+    var hasParents = false
 
     /// How long the node may stay away before the client gives up on watching.
     static let absenceMax: Duration = .seconds(60)
@@ -28,8 +30,6 @@ struct Attachment {
     private static let outputAbsenceMax: Duration = .seconds(20)
     /// How long the node may stay away before a person is told.
     static let absenceSilent: Duration = .seconds(2)
-    /// How long a task may be queued before its user is told where to look.
-    private static let hintAfter: Duration = .seconds(5)
 
     /// How following came to its end.
     struct Ending {
@@ -53,10 +53,9 @@ struct Attachment {
     /// What is carried from one connection to the next.
     struct Progress {
         var cursor: String?
-        var lastSign = ContinuousClock.now
+        var absence = NodeAbsence()
         /// When there was output, or could have been.
         var lastOutput = ContinuousClock.now
-        var isAbsenceTold = false
         var isGapTold = false
         var hasGap = false
         var stamps: LineTimestamper?
@@ -79,7 +78,8 @@ struct Attachment {
 
     /// Follows the task to its end, over broken connections and restarts of the node.
     func follow() async throws -> Ending {
-        let hint = isInteractive ? hintWhenQueued() : nil
+        let hint =
+            isInteractive ? QueueHint.begin(for: task, hasParents: hasParents, connection) : nil
         defer { hint?.cancel() }
         var progress = Progress()
         progress.stamps = stamps
@@ -96,7 +96,7 @@ struct Attachment {
             } catch let error as ClientFailure {
                 throw error
             } catch {
-                try tellAbsence(&progress)
+                try progress.absence.check(connection, task: task)
             }
             try await Task.sleep(for: .milliseconds(200))
         }
@@ -112,13 +112,13 @@ struct Attachment {
         do {
             view = try await state()
         } catch is Unreachable {
-            try tellAbsence(&progress)
+            try progress.absence.check(connection, task: task)
             return nil
         } catch let second as ServerError where second.code == "unavailable" {
-            try tellAbsence(&progress)
+            try progress.absence.check(connection, task: task)
             return nil
         }
-        progress.lastSign = .now
+        progress.absence.noteSign()
         // A node that is only slow, or asked too much, will give the output later.
         let isWorthWaiting =
             error.code == "overloaded"
@@ -128,32 +128,6 @@ struct Attachment {
         if !progress.isGapTold { Output.error("client: \(error.message)") }
         progress.isGapTold = true
         return nil
-    }
-
-    /// A node that stays away for a moment is restarting; for longer, a person should know.
-    private func tellAbsence(_ progress: inout Progress) throws {
-        let absence = ContinuousClock.now - progress.lastSign
-        guard absence < Attachment.absenceMax else {
-            throw ClientFailure(
-                "lost the connection to the node at \(connection.name); the task "
-                    + "continues; see: client wait \(task)",
-                code: 125)
-        }
-        guard absence > Attachment.absenceSilent, !progress.isAbsenceTold else { return }
-        progress.isAbsenceTold = true
-        Output.error(
-            "client: lost the connection to the node at \(connection.name); the task "
-                + "continues; reconnecting")
-    }
-
-    /// A task that nobody takes is no error, but a person should know why nothing happens.
-    private func hintWhenQueued() -> Task<Void, Never> {
-        Task {
-            guard (try? await Task.sleep(for: Attachment.hintAfter)) != nil,
-                let view = try? await state(), view.state == "queued"
-            else { return }
-            Output.error("client: no node has claimed the task yet; see: client why \(task)")
-        }
     }
 
     private func state() async throws -> TaskView {
@@ -167,13 +141,13 @@ struct Attachment {
         let path = "\(APIPaths.task(task))/logs?" + parameters.joined(separator: "&")
         let body = try await connection.stream(path, accept: APIPaths.frames)
         // The node was there until the connection broke.
-        defer { progress.lastSign = .now }
+        defer { progress.absence.noteSign() }
         var lines = FrameLines<LogFrame>()
         // Output is shown once its cursor is known: after a break it is not shown twice.
         var held: [LogFrame] = []
         for try await chunk in body {
             progress.lastOutput = .now
-            progress.isAbsenceTold = false
+            progress.absence.noteReturn()
             for frame in try lines.take(chunk.readableBytesView) {
                 held.append(frame)
                 guard frame.cursor != nil || frame.end != nil || frame.isPast == true else {
@@ -227,19 +201,23 @@ struct Attachment {
         do {
             try Output.deliver(bytes, to: isError ? 2 : 1)
         } catch {
-            guard isInteractive else { throw error.ending(errorCode: 1) }
-            guard !Output.isHungUp(error.descriptor) else {
-                throw ClientFailure(
-                    "the terminal was closed; the task continues; see: client logs \(task)",
-                    code: WriteFailure.closedPipeExitCode)
-            }
-            // `SignalForwarder.heedTerminal` ends the task before this is shown.
-            throw error.ending(
-                errorCode: 125,
-                advice: "stopping the task if it is still running; see its output with: client "
-                    + "logs \(task)"
-            )
+            throw isInteractive
+                ? Attachment.failure(of: error, task: task) : error.ending(errorCode: 1)
         }
+    }
+
+    /// How an attached run ends when the task's output cannot be written.
+    static func failure(of write: WriteFailure, task: String) -> ClientFailure {
+        guard !Output.isHungUp(write.descriptor) else {
+            return ClientFailure(
+                "the terminal was closed; the task continues; see: client logs \(task)",
+                code: WriteFailure.closedPipeExitCode)
+        }
+        // `SignalForwarder.heedTerminal` ends the task before this is shown.
+        return write.ending(
+            errorCode: 125,
+            advice: "stopping the task if it is still running; see its output with: client "
+                + "logs \(task)")
     }
 
     /// The exit code of a task whose time was up, as `timeout` of coreutils has it.
@@ -262,7 +240,14 @@ struct Attachment {
     /// task's name when there are several.
     static func code(of task: TaskView, name: String? = nil) -> Int32 {
         let subject = name.map { "task \($0)" } ?? "the task"
-        if let words = words(on: task) { Output.error("client: \(subject) \(words)") }
+        if let array = task.array, task.state != "complete" {
+            let subject = name.map { "array \($0)" } ?? "the array"
+            for line in ArrayText.summary(of: task, array, subject: subject) {
+                Output.error("client: \(line)")
+            }
+        } else if let words = words(on: task) {
+            Output.error("client: \(subject) \(words)")
+        }
         let hint = ShellHint.text(
             for: task.command, exitCode: task.exitCode, reason: task.reason,
             invocation: "client run")

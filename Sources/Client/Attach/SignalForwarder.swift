@@ -8,7 +8,8 @@ import NIOHTTP1
 /// Forwards the signals of `client run` to its task, or cancels the task.
 ///
 /// The first Ctrl-C is passed on to the program, a second within a second cancels the task, and one
-/// more ends the client. Before the cluster has taken the task in, the first one does.
+/// more ends the client. Before the cluster has taken the task in, the first one does. An array has
+/// no one program to pass a signal on to, so the first Ctrl-C cancels it.
 ///
 /// SIGTERM and SIGHUP come from others who want the work to end, and may have it done anew. They
 /// are passed on too; a task that does not run yet, or would run again, is canceled. So is one whose
@@ -19,10 +20,12 @@ import NIOHTTP1
 final class SignalForwarder: @unchecked Sendable {
     private let task: String
     private let runsAgain: Bool
+    private let isArray: Bool
     private let terminal: Terminal?
     private let lock = NSLock()
     private var connection: Connection?
     private var presses = Presses()
+    private var cleanUp: (@Sendable () -> Void)?
     /// The signal that is to end the task once the cluster has taken it in.
     private var early: Int32?
     /// What was begun to end the task.
@@ -85,10 +88,12 @@ final class SignalForwarder: @unchecked Sendable {
     /// - Parameters:
     ///   - task: The task's whole ID.
     ///   - runsAgain: Whether it is started anew when its program fails.
+    ///   - isArray: Whether it is an array.
     ///   - terminal: What is to be as it was when the client ends here.
-    init(task: String, runsAgain: Bool, terminal: Terminal?) {
+    init(task: String, runsAgain: Bool, isArray: Bool = false, terminal: Terminal?) {
         self.task = task
         self.runsAgain = runsAgain
+        self.isArray = isArray
         self.terminal = terminal
         sources = [SignalSources.begin(SIGINT) { [self] in pressed() }]
         for number in ends {
@@ -104,6 +109,9 @@ final class SignalForwarder: @unchecked Sendable {
         }
         if let early { end(early, connection) }
     }
+
+    /// Sets what is done before a signal ends the client.
+    func beforeExit(_ action: @escaping @Sendable () -> Void) { lock.withLock { cleanUp = action } }
 
     /// Waits until what was begun to end the task is done.
     func settle() async { await lock.withLock { ending }?.value }
@@ -134,6 +142,7 @@ final class SignalForwarder: @unchecked Sendable {
     /// Ends the client before the task.
     private func leave(_ signal: Int32, _ message: String) -> Never {
         terminal?.restore()
+        lock.withLock { cleanUp }?()
         Output.error("client: \(message)")
         exit(128 + signal)
     }
@@ -211,7 +220,7 @@ final class SignalForwarder: @unchecked Sendable {
     /// - Returns: The token of the attempt that was sent the signal; `nil` for a canceled task.
     private func endTask(_ signal: Int32, _ connection: Connection) async throws -> String? {
         let begin = ContinuousClock.now
-        while !runsAgain {
+        while !runsAgain, !isArray {
             let view = try await look(connection)
             if view.state == "running", try await send(signal, connection) { return view.token }
             // Its program may run, and have been heard, before its node has told the others.
@@ -319,8 +328,8 @@ final class SignalForwarder: @unchecked Sendable {
                     + "check with: client status \(task)")
         }
         switch meaning {
-        case .passOn: Task { [self] in await passOn(connection) }
-        case .cancel: Task { [self] in await cancel(connection) }
+        case .passOn where !isArray: Task { [self] in await passOn(connection) }
+        case .passOn, .cancel: Task { [self] in await cancel(connection) }
         case .leave: leave()
         }
     }
@@ -352,7 +361,9 @@ final class SignalForwarder: @unchecked Sendable {
 
     private func cancel(_ connection: Connection) async {
         do {
-            Output.error("client: canceling the task; press Ctrl-C again to exit without waiting")
+            let subject = isArray ? "array" : "task"
+            Output.error(
+                "client: canceling the \(subject); press Ctrl-C again to exit without waiting")
             try await cancelTask(connection, within: Connection.answerWait)
             beginWatch(SIGINT, after: nil, connection)
         } catch let error as ServerError {

@@ -19,7 +19,9 @@ enum StopAuthority {
         }
         let voters = nodes.filter(\.voter)
         let isCutOff = !voters.isEmpty && voters.count(where: isInReach) <= voters.count / 2
-        self = isCutOff ? .nobody : .lock
+        // An array's running chunks have their grace, and the lock ends those of lost nodes.
+        let hasRunningChunks = task.array?.counts["running"] ?? 0 > 0 && task.waitsFor == nil
+        self = isCutOff ? .nobody : hasRunningChunks ? .node : .lock
     }
 }
 

@@ -80,7 +80,10 @@ struct EventsCommand: AsyncParsableCommand {
             case .table:
                 if let task = try? JSONDecoder().decode(TaskView.self, from: data) {
                     let last = TaskEvent.history(of: task).last
-                    try Output.line("\(task.id)  \(last?.line ?? task.state)", isFollowed: true)
+                    let counts =
+                        task.isTerminal ? nil : task.array.map { "  (\(ArrayText.counts($0)))" }
+                    try Output.line(
+                        "\(task.id)  \(last?.line ?? task.state)\(counts ?? "")", isFollowed: true)
                 } else if let node = try? JSONDecoder().decode(NodeView.self, from: data) {
                     try Output.line("node \(node.name) is \(node.state)", isFollowed: true)
                 }
@@ -113,7 +116,8 @@ enum EventFormat: String, ExpressibleByArgument, CaseIterable {
 struct TaskEvent: Codable, Hashable {
     /// When, if that is known.
     var time: String?
-    /// `submitted`, `claimed`, `started`, how the attempt ended, or `ended` for the task itself.
+    /// `submitted`, `claimed`, `started`, how the attempt ended, or `ended` for the task itself; an
+    /// array that starts no more chunks has `stopped`.
     var event: String
     var attempt: Int?
     var node: String?
@@ -140,6 +144,12 @@ struct TaskEvent: Codable, Hashable {
     /// All that is known to have happened, attempt by attempt.
     static func history(of task: TaskView) -> [TaskEvent] {
         var events = [TaskEvent(time: task.submitted, event: "submitted")]
+        if task.array != nil, let started = task.started {
+            events.append(TaskEvent(time: started, event: "started"))
+        }
+        if let reason = task.array?.stopReason {
+            events.append(TaskEvent(event: "stopped", reason: reason))
+        }
         for attempt in task.attempts {
             func event(_ name: String, at time: String?) -> TaskEvent {
                 TaskEvent(
@@ -159,6 +169,9 @@ struct TaskEvent: Codable, Hashable {
         if task.isTerminal {
             var end = TaskEvent(time: task.ended, event: "ended")
             end.reason = task.unconfirmed ? "\(task.state), unconfirmed" : task.state
+            if let array = task.array, !task.unconfirmed {
+                end.reason = "\(task.state): \(ArrayText.counts(array))"
+            }
             events.append(end)
         }
         return events

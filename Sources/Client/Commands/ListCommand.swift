@@ -10,7 +10,8 @@ struct ListCommand: AsyncParsableCommand {
             Lists tasks in order of submission. Without options, a terminal shows all unfinished \
             tasks and the \(recentCount) that finished last, with short IDs that every command \
             accepts. A pipe, -o json and -o name get all tasks, with full IDs. A finished task is \
-            listed until its retention time is over (see 'client run --retain').
+            listed until its retention time is over (see 'client run --retain'). An array is one \
+            line, with its members by state before the command.
 
             Examples:
               client list --since 2h
@@ -45,40 +46,55 @@ struct ListCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        // Of a million tasks only what is shown is kept; and nothing is shown of a part of them.
         try await reporting {
             let connection = try Connection(common.node)
+            var writer = ListWriter()
             switch list.output {
-            case .json: Output.line(try json(try await selected(connection) { $0 }.items))
-            case .name:
-                for id in try await selected(connection, { $0.id }).items { Output.line(id) }
+            case .json:
+                try await forEachSelected(connection) { try writer.element($0) }
+                try writer.closeArray()
+            case .name: try await forEachSelected(connection) { try writer.line($0.id) }
             case .table, .wide:
-                for line in try await table(connection, columns: Screen.columns, now: .now) {
-                    Output.line(line)
+                try await table(connection, columns: Screen.columns, now: .now) {
+                    try writer.line($0)
                 }
             }
+            try writer.flush()
         }
     }
 
-    /// The lines for a terminal with so many columns, or with `nil` for a pipe.
-    func table(_ connection: Connection, columns: Int?, now: WallTime) async throws -> [String] {
+    /// Hands over the lines for a terminal with so many columns, or with `nil` for a pipe.
+    func table(
+        _ connection: Connection, columns: Int?, now: WallTime, _ take: (String) throws -> Void
+    ) async throws {
         let isWide = list.output == .wide
-        let compactWidth = isWide ? nil : columns
-        func row(of task: TaskView) -> [String] {
-            compactWidth == nil
-                ? TaskTable.row(of: task, isWide: isWide) : CompactTaskTable.row(of: task, now: now)
-        }
         let isSelective = all || since != nil || limit != nil || selector.isGiven || !state.isEmpty
-        let (rows, hiddenCount) =
-            columns == nil || isSelective
-            ? try await selected(connection, row) : try await recent(connection, row)
-        let lines =
-            compactWidth.map { CompactTaskTable.lines(of: rows, width: $0) }
-            ?? TaskTable.lines(of: rows, isWide: isWide)
-        guard let columns, hiddenCount > 0 else { return lines }
+        func forEachRow(_ row: (TaskView) -> [String], _ add: ([String]) throws -> Void)
+            async throws -> Int
+        {
+            guard columns != nil, !isSelective else {
+                return try await forEachSelected(connection) { try add(row($0)) }
+            }
+            let (rows, hiddenCount) = try await recent(connection, row)
+            try rows.forEach(add)
+            return hiddenCount
+        }
+        let hiddenCount: Int
+        if let columns, !isWide {
+            var rows: [[String]] = []
+            hiddenCount = try await forEachRow(
+                { CompactTaskTable.row(of: $0, now: now) }, { rows.append($0) })
+            try CompactTaskTable.lines(of: rows, width: columns).forEach(take)
+        } else {
+            var table = try SpooledTable(header: TaskTable.header(isWide: isWide))
+            hiddenCount = try await forEachRow(
+                { TaskTable.row(of: $0, isWide: isWide) }, { try table.add($0) })
+            try table.forEachLine(take)
+        }
+        guard let columns, hiddenCount > 0 else { return }
         let hidden = "\(hiddenCount) older \(hiddenCount == 1 ? "task is" : "tasks are") hidden"
         let hint = isSelective ? "" : "; use --all, --since or --limit"
-        return lines + [Screen.cut("\(hidden)\(hint).", to: columns)]
+        try take(Screen.cut("\(hidden)\(hint).", to: columns))
     }
 
     /// The state, with what it does not say: a wish that waits, an end that is not confirmed, a node
@@ -91,14 +107,14 @@ struct ListCommand: AsyncParsableCommand {
         return task.cancelRequested && !task.isTerminal ? "\(task.state) (canceling)" : task.state
     }
 
-    /// The tasks that the options select.
-    private func selected<Item>(
-        _ connection: Connection, _ keep: (TaskView) -> Item
-    ) async throws -> (items: [Item], omittedCount: Int) {
+    /// Hands over the tasks that the options select, and returns how many older ones are left out.
+    @discardableResult
+    private func forEachSelected(_ connection: Connection, _ take: (TaskView) throws -> Void)
+        async throws -> Int
+    {
         let start = try since.map { try WallTime(option: "since", $0, now: .now) }
-        return try await connection.tasks(
-            in: state, selector.choice, window: TaskWindow(since: start, limit: limit),
-            keeping: keep)
+        return try await connection.forEachTask(
+            in: state, selector.choice, window: TaskWindow(since: start, limit: limit), take)
     }
 
     /// The rows of all unfinished tasks and of those that finished last; each begins with the ID.

@@ -13,6 +13,9 @@ struct StatusCommand: AsyncParsableCommand {
             files, its attempts, and a 'client run' command line that submits the same task. The \
             values of environment variables are not shown. A pipe gets a shorter form that begins \
             with the task's row of 'client list'.
+
+            For an array it shows the members by state, the failed indices and the limits. For a \
+            task with dependencies it shows which parents it waits for.
             """)
 
     /// How long the page waits for a running task's usage; it is shown without it after that.
@@ -20,7 +23,7 @@ struct StatusCommand: AsyncParsableCommand {
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
-    @Argument(help: .taskIDOrName) var id: String
+    @Argument(help: .taskOrMember) var id: String
 
     func run() async throws {
         try await reporting {
@@ -42,7 +45,7 @@ struct StatusCommand: AsyncParsableCommand {
         var page = StatusPage(
             task: task, now: .now, nodeOption: common.node, isWide: list.output == .wide)
         guard isTerminal else { return page.linesForPipe }
-        if task.state == "running", task.waitsFor == nil {
+        if task.state == "running", task.waitsFor == nil, task.array == nil {
             page.stats = try? await connection.ask(
                 .GET, "\(try Connection.task(task.id))/stats", as: StatsView.self,
                 timeout: StatusCommand.statsWait)

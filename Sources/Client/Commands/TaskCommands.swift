@@ -20,11 +20,13 @@ struct LogsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "logs", abstract: "Print a task's output.",
         discussion: """
-            Works through any node, wherever the task ran.
+            Works through any node, wherever the task ran. For an array, prints the output of the \
+            chunks that have ended, in order of index; --tail then counts for each member.
 
             Examples:
               client logs -f 3f9a
               client logs --since 10m --stderr 3f9a
+              client logs 3f9a_17
             """)
 
     @OptionGroup var common: CommonOptions
@@ -54,7 +56,9 @@ struct LogsCommand: AsyncParsableCommand {
     var timestamps = false
     @Flag(help: "Show only standard output.") var stdout = false
     @Flag(help: "Show only standard error.") var stderr = false
-    @Argument(help: .taskIDOrName) var id: String
+    @Flag(help: "Prefix each line of an array's output with the member's index and a tab.")
+    var tag = false
+    @Argument(help: .taskOrMember) var id: String
 
     func run() async throws {
         try await reporting {
@@ -63,6 +67,8 @@ struct LogsCommand: AsyncParsableCommand {
             let isBoth = stdout == stderr
             // The whole ID: a part of it may fit more tasks by and by.
             let task = try await connection.findTask(id)
+            if task.array != nil { return try await printArray(task.id, selection, connection) }
+            guard !tag else { throw ClientFailure("--tag needs an array, and \(id) is not one") }
             let attachment = Attachment(
                 connection: connection, task: task.id, showsStdout: isBoth || stdout,
                 showsStderr: isBoth || stderr, isInteractive: false,
@@ -71,6 +77,21 @@ struct LogsCommand: AsyncParsableCommand {
             guard follow else { return try await attachment.showOnce() }
             if let gap = try await attachment.follow().gap { throw ClientFailure(gap) }
         }
+    }
+
+    private func printArray(_ array: String, _ selection: [String], _ connection: Connection)
+        async throws
+    {
+        var printer = MemberPrinter()
+        if tag { printer.tag = { "\($0)" } }
+        if timestamps { printer.stamps = LineTimestamper() }
+        var output = ArrayOutput(of: array, connection, keepsOrder: true, printer: printer)
+        do {
+            try await output.printLog(selection: selection, follows: follow)
+        } catch let failure as WriteFailure {
+            throw failure.ending(errorCode: 1)
+        }
+        if output.printer.hasGap { throw ClientFailure("some of the array's output is missing") }
     }
 
     /// What of the output is asked for, as parameters of the request.
@@ -102,7 +123,8 @@ struct CancelCommand: AsyncParsableCommand {
         commandName: "cancel", abstract: "Cancel tasks.",
         discussion: """
             A running task gets its stop signal (SIGTERM by default), then SIGKILL after its \
-            grace period. A canceled task is not restarted.
+            grace period. A canceled task is not restarted. Canceling an array stops its running \
+            members, and starts no more.
 
             Canceling a task twice is not an error. Canceling a task that finished in another way \
             is. --name and --label select only unfinished tasks.
@@ -116,10 +138,31 @@ struct CancelCommand: AsyncParsableCommand {
 
     func run() async throws {
         let connection = try await reporting { try Connection(common.node) }
+        if targets.selector.isGiven, try await reporting({ try await cancelSelected(connection) }) {
+            return
+        }
         let tasks = try await targets.tasks(in: TaskState.open, connection)
         try await connection.askOfEach(tasks) { id in
             _ = try await connection.ask(.POST, "\(try Connection.task(id))/cancel")
         }
+    }
+
+    /// Has the node cancel all selected tasks at once; `false` if it is too old for that.
+    private func cancelSelected(_ connection: Connection) async throws -> Bool {
+        let selector = targets.selector
+        let last: CancelFrame?
+        do {
+            last = try await connection.readFrames(
+                APIPaths.bulkCancel, method: .POST,
+                CancelRequest(names: selector.name, labels: selector.label)
+            ) { (frames: [CancelFrame]) in frames.first { $0.count != nil || $0.error != nil } }
+        } catch let error as ServerError where [404, 405].contains(error.status) {
+            return false
+        }
+        guard let last else { throw connection.earlyEnd }
+        if let error = last.error { throw ClientFailure(error) }
+        guard last.count != 0 else { throw selector.absence(in: TaskState.open) }
+        return true
     }
 }
 
@@ -166,7 +209,8 @@ struct WhyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "why", abstract: "Explain why a task is still queued.",
         discussion: """
-            Shows, for each node, why it has not claimed the task.
+            Shows, for each node, why it has not claimed the task: for example, which parent \
+            the task waits for.
             """)
 
     @OptionGroup var common: CommonOptions

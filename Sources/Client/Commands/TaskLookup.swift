@@ -33,18 +33,15 @@ extension Connection {
     }
 
     /// What `keep` makes of each matching task within a window, and how many are outside it.
-    ///
-    /// The window is applied here too, because a node of an earlier version ignores it.
     func tasks<Item>(
         in states: [TaskState] = [], _ filter: TaskFilter, window: TaskWindow,
         keeping keep: (TaskView) -> Item
     ) async throws -> (items: [Item], omittedCount: Int) {
-        var selection = TaskWindowFilter<Item>(window)
-        let omittedByNode = try await forEachTask(in: states, filter, window: window) { task in
-            selection.add(keep(task), ended: window.isWhole ? nil : task.endTime)
+        var items: [Item] = []
+        let omittedCount = try await forEachTask(in: states, filter, window: window) {
+            items.append(keep($0))
         }
-        let (items, omittedHere) = selection.finish()
-        return (items, omittedByNode + omittedHere)
+        return (items, omittedCount)
     }
 }
 
@@ -52,5 +49,17 @@ extension ArgumentHelp {
     /// The help of an argument that `Connection.findTask` resolves.
     static var taskIDOrName: ArgumentHelp {
         "Task ID, a unique prefix or suffix, or a name (its newest task)."
+    }
+
+    /// The same for a command that also works on one member of an array.
+    static var taskOrMember: ArgumentHelp {
+        "Task ID, a unique prefix or suffix, or a name (its newest task). ID_17 is member 17 of an array."
+    }
+
+    /// The help of `--ack`.
+    static var ack: ArgumentHelp {
+        ArgumentHelp(
+            "Number of nodes that must store the task on disk before the submission succeeds: "
+                + "1 or more, or majority (default: 2).", valueName: "count")
     }
 }

@@ -38,10 +38,15 @@ struct TaskSelector: ParsableArguments {
             try await connection.forEachTask(in: states, choice) { found.append($0.id) }
         }
         guard found.isEmpty else { return found }
+        throw absence(in: states)
+    }
+
+    /// The error for a selection that matches no task in some states.
+    func absence(in states: [TaskState]) -> ClientFailure {
         let called = (name.map { "--name \($0)" } + label.map { "--label \($0)" })
             .joined(separator: " ")
         let states = states.isEmpty ? "" : " is \(states.map(\.rawValue).joined(separator: " or "))"
-        throw ClientFailure("no task with \(called)\(states.isEmpty ? " was found" : states)")
+        return ClientFailure("no task with \(called)\(states.isEmpty ? " was found" : states)")
     }
 }
 

@@ -110,12 +110,18 @@ struct Connection: Sendable {
     ///
     /// - Throws: `InvalidInput` for what can't be a part of an ID, and would be another path.
     static func task(_ fragment: String) throws -> String {
-        guard !fragment.isEmpty, fragment.allSatisfy({ $0.isHexDigit || $0 == "-" }) else {
+        let isID = !fragment.isEmpty && fragment.allSatisfy { $0.isHexDigit || $0 == "-" }
+        guard isID || MemberID(fragment) != nil else {
             throw InvalidInput(
                 "\(fragment.isEmpty ? "''" : fragment) is not a valid task ID; see: client "
                     + "list")
         }
         return APIPaths.task(fragment)
+    }
+
+    /// What to say when the node is too old to do something, such as `transfer files`.
+    func upgradeAdvice(for action: String) -> String {
+        "the node at \(name) runs a version that cannot \(action); upgrade the daemon on every node"
     }
 
     /// Asks, and reads the whole answer.
@@ -146,17 +152,13 @@ struct Connection: Sendable {
     /// Hands over the tasks in some states, or in all, that are called so, one after the other in order of
     /// submission.
     ///
-    /// - Returns: How many tasks the node has left out for `window`; an earlier version ignores it.
+    /// - Returns: How many tasks were left out for `window`.
     /// - Throws: `Unreachable`, also when only a part of them has come.
     @discardableResult
     func forEachTask(
         in states: [TaskState] = [], _ choice: TaskFilter = TaskFilter(),
         window: TaskWindow = TaskWindow(), _ take: (TaskView) throws -> Void
     ) async throws -> Int {
-        // A node of an earlier version knows no names, and sends all tasks.
-        func body(_ task: TaskView) throws {
-            if choice.contains(name: task.name, labels: task.labels ?? []) { try take(task) }
-        }
         let parameters =
             states.map { ("state", $0.rawValue) } + choice.names.map { ("name", $0) }
             + choice.labels.map { ("label", $0) } + window.parameters
@@ -167,6 +169,23 @@ struct Connection: Sendable {
         let response = try await send(
             .GET, wanted.isEmpty ? APIPaths.tasks : "\(APIPaths.tasks)?\(wanted)", nil,
             accept: APIPaths.frames, timeout: Connection.answerWait)
+        // A node of an earlier version knows neither names nor windows, and sends all tasks.
+        let omittedCount = response.headers.first(name: TaskWindow.omittedHeader).flatMap {
+            Int($0)
+        }
+        var held = omittedCount == nil && !window.isWhole ? TaskWindowFilter<TaskView>(window) : nil
+        try await forEachTask(in: response, states) { task in
+            guard choice.contains(name: task.name, labels: task.labels ?? []) else { return }
+            if held == nil { try take(task) } else { held?.add(task, ended: task.endTime) }
+        }
+        guard let selection = held?.finish() else { return omittedCount ?? 0 }
+        try selection.items.forEach(take)
+        return selection.omittedCount
+    }
+
+    private func forEachTask(
+        in response: HTTPClientResponse, _ states: [TaskState], _ body: (TaskView) throws -> Void
+    ) async throws {
         guard response.headers.first(name: "content-type") == APIPaths.frames else {
             // A node of the version before knows neither frames nor states here.
             let bytes = try await collect(response)
@@ -174,7 +193,7 @@ struct Connection: Sendable {
                 [TaskView].self, from: Data(bytes.readableBytesView))
             let names = states.map(\.rawValue)
             for task in all where names.isEmpty || names.contains(task.state) { try body(task) }
-            return 0
+            return
         }
         var lines = FrameLines<TaskView>()
         do {
@@ -184,7 +203,6 @@ struct Connection: Sendable {
         } catch let error where Unreachable.isBreak(error) {
             throw Unreachable(node: name, error)
         }
-        return response.headers.first(name: TaskWindow.omittedHeader).flatMap { Int($0) } ?? 0
     }
 
     /// Sends a body of any length, and reads the answer.

@@ -24,9 +24,7 @@ struct BlobAPI: Sendable {
         do {
             _ = try await askMissing([])
         } catch let error as ServerError where [404, 405].contains(error.status) {
-            throw InvalidInput(
-                "the node at \(connection.name) runs a version that cannot transfer files; "
-                    + "upgrade the daemon on every node")
+            throw InvalidInput(connection.upgradeAdvice(for: "transfer files"))
         } catch let error where Self.isPassing(error) && (error as? Unreachable)?.isRefused != true
         {
             _ = try await repeating { try await askMissing([]) }
@@ -85,22 +83,17 @@ struct BlobAPI: Sendable {
     /// Waits until other nodes have copied a tree, as far as they can be reached.
     func copy(_ tree: BlobDigest, ack: String?, progress: (UInt64) -> Void) async throws {
         try await repeating {
-            let body = try await connection.stream(
-                "\(APIPaths.trees)/\(tree)/copies", method: .POST, TreeCopyRequest(ack: ack),
-                accept: APIPaths.frames)
-            var lines = FrameLines<TreeCopyProgress>()
-            do {
-                for try await chunk in body {
-                    for line in try lines.take(chunk.readableBytesView) {
-                        if let error = line.error { throw InvalidInput(error) }
-                        if line.copies != nil { return }
-                        progress(line.bytes)
-                    }
+            let isDone = try await connection.readFrames(
+                "\(APIPaths.trees)/\(tree)/copies", method: .POST, TreeCopyRequest(ack: ack)
+            ) { (lines: [TreeCopyProgress]) -> Bool? in
+                for line in lines {
+                    if let error = line.error { throw InvalidInput(error) }
+                    if line.copies != nil { return true }
+                    progress(line.bytes)
                 }
-            } catch let error where Unreachable.isBreak(error) {
-                throw Unreachable(node: connection.name, error)
+                return nil
             }
-            throw Unreachable(node: connection.name, HTTPClientError.remoteConnectionClosed)
+            guard isDone != nil else { throw connection.earlyEnd }
         }
     }
 

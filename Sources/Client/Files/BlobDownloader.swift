@@ -11,6 +11,11 @@ final class BlobDownloader: BlobSource {
     /// How often a waiting reader looks whether it was interrupted.
     private static let pollInterval: DispatchTimeInterval = .milliseconds(100)
 
+    /// The largest tree whose content is preloaded.
+    private static let preloadSizeBytesMax: UInt64 = 1 << 20
+    /// The most blobs of one kind that are preloaded.
+    private static let preloadCountMax = 4
+
     /// One request; `result` is written once, before `done` is signaled.
     private final class Request: @unchecked Sendable {
         let digest: BlobDigest
@@ -24,22 +29,47 @@ final class BlobDownloader: BlobSource {
 
     private let api: BlobAPI
     private let tree: BlobDigest
+    private let preloaded: [BlobDigest: [UInt8]]
     private let isCanceled: () -> Bool
     private var window: [Request] = []
     private var expected: ArraySlice<BlobDigest> = []
 
-    init(_ api: BlobAPI, tree: BlobDigest, isCanceled: @escaping () -> Bool = { false }) {
+    init(
+        _ api: BlobAPI, tree: BlobDigest, preloaded: [BlobDigest: [UInt8]] = [:],
+        isCanceled: @escaping () -> Bool = { false }
+    ) {
         self.api = api
         self.tree = tree
+        self.preloaded = preloaded
         self.isCanceled = isCanceled
     }
 
+    /// Fetches the first blobs of a tree, so that many small trees can be fetched side by side.
+    static func preload(_ tree: FileTree, _ api: BlobAPI) async throws -> [BlobDigest: [UInt8]] {
+        var blobs: [BlobDigest: [UInt8]] = [:]
+        func fetch(_ digest: BlobDigest) async throws -> [UInt8] {
+            let bytes = try await api.blob(digest, of: tree.digest)
+            blobs[digest] = bytes
+            return bytes
+        }
+        var data: [BlobDigest] = []
+        for page in try await TreeManifest(rootBlob: fetch(tree.digest)).pages.prefix(
+            preloadCountMax)
+        {
+            data += try await TreeManifest.dataBlobs(inPage: fetch(page))
+        }
+        guard tree.sizeBytes <= preloadSizeBytesMax else { return blobs }
+        for digest in data.prefix(preloadCountMax) { _ = try await fetch(digest) }
+        return blobs
+    }
+
     func expect(_ digests: [BlobDigest]) {
-        expected += digests
+        expected += digests.filter { preloaded[$0] == nil }
         startRequests()
     }
 
     func blob(_ digest: BlobDigest) throws -> [UInt8] {
+        if let bytes = preloaded[digest] { return bytes }
         // A reader that stopped early has left announcements behind.
         if window.first?.digest != digest { (window, expected) = ([start(digest)], []) }
         let request = window.removeFirst()

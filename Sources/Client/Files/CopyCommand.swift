@@ -16,8 +16,13 @@ struct CopyCommand: AsyncParsableCommand {
             the copy gets that name. Missing folders are created. A local file that has changed \
             since the task was submitted is kept, and the task's version is saved as NAME.task.
 
+            An array gives the files of all its chunks that have ended, merged. If several wrote \
+            the same path, the other versions are saved as NAME.task-INDEX. ID_17 gives the files \
+            of member 17, and of the other members of its chunk.
+
             Examples:
               client cp $id: results/
+              client cp "${id}_17": results/
               client cp build:out/app .
               client cp build:'out/*.csv' tables/
               client cp train:progress.log - | tail
@@ -66,7 +71,16 @@ struct CopyCommand: AsyncParsableCommand {
         try await reporting {
             let api = BlobAPI(connection: try Connection(common.node))
             let task = try await api.connection.findTask(name)
-            let found = try await TaskTree.find(of: task, path: path, api.connection)
+            let found: TaskTree
+            if task.array == nil {
+                found = try await TaskTree.find(of: task, path: path, api.connection)
+            } else {
+                let array = ArrayCopy(api: api, array: task, path: path)
+                if destination != "-" {
+                    return try await array.copy(into: destination, force: force)
+                }
+                found = TaskTree(digest: try await array.onlyTree(), task: task)
+            }
             let download = TreeDownload(api: api, tree: found.digest, task: task.id, force: force)
             if destination != "-" { download.interruption.begin() }
             try await download.read { [destination] manifest, source in

@@ -64,7 +64,8 @@ struct FileReturn: Sendable {
         }
     }
 
-    private func report(unmatched patterns: [String]) {
+    /// Says that these patterns matched nothing.
+    func report(unmatched patterns: [String]) {
         for pattern in patterns {
             Output.error("client: --download \(RunLine.quoted(pattern)) matched no file in /work")
         }

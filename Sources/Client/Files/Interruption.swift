@@ -15,6 +15,9 @@ final class Interruption: Sendable {
         return number == 0 ? nil : number
     }
 
+    /// Acts as if a signal had come that somebody else has caught.
+    func note(_ signal: Int32) { caught.store(signal, ordering: .relaxed) }
+
     /// Catches the signals for the rest of the process's life.
     func begin() {
         for number in [SIGINT] + SignalSources.ends {

@@ -7,7 +7,7 @@ import NIOHTTP1
 /// The tree from which `client cp` reads: an ended task's outputs, or a snapshot of a running one.
 struct TaskTree: Sendable {
     let digest: BlobDigest
-    private let task: TaskView
+    let task: TaskView
 
     /// How long a failed snapshot is repeated: a task that is ending stores its outputs first.
     private static let endingMax: Duration = .seconds(20)
@@ -71,7 +71,8 @@ struct TaskTree: Sendable {
     /// The error for a path that selects nothing.
     func absence(of path: String) -> ClientFailure { TaskTree.absence(of: path, in: task) }
 
-    private static func absence(of path: String, in task: TaskView) -> ClientFailure {
+    /// The error for a path that selects nothing of a task.
+    static func absence(of path: String, in task: TaskView) -> ClientFailure {
         let subject = "task \(task.id) has no " + (path.isEmpty ? "output files" : "file \(path)")
         guard task.isTerminal else { return ClientFailure("\(subject) yet") }
         let kept =

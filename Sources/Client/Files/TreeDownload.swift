@@ -60,21 +60,26 @@ struct TreeDownload: Sendable {
 
     /// The Unix time at which a task's ID was drawn; `nil` for an ID that holds none.
     static func nanoseconds(of task: String) -> Int64? {
-        guard let high = TaskID(task)?.value.high, high >> 12 & 0xF == 7 else { return nil }
+        guard let high = TaskID(MemberID(task)?.array ?? task)?.value.high, high >> 12 & 0xF == 7
+        else { return nil }
         let time = Int64(high >> 16).multipliedReportingOverflow(by: 1_000_000)
         return time.overflow ? nil : time.partialValue
     }
 
-    private static func message(_ conflict: MergeConflict) -> String {
+    /// Says which local file was kept, and where the other version is.
+    static func message(
+        _ conflict: MergeConflict, change: String = "has changed since the task was submitted",
+        version: String = "the task's version"
+    ) -> String {
         func shown(_ path: String) -> String {
             path.utf8.starts(with: "./".utf8) ? String(path.unicodeScalars.dropFirst(2)) : path
         }
         let reason =
             switch conflict.reason {
-            case .changedLocally: "has changed since the task was submitted"
+            case .changedLocally: change
             case .differentKind: "is a different kind of file"
             }
-        return "client: kept \(shown(conflict.path)), which \(reason); the task's version is "
+        return "client: kept \(shown(conflict.path)), which \(reason); \(version) is "
             + shown(conflict.savedAs)
     }
 }

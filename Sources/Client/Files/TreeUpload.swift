@@ -12,7 +12,7 @@ struct TreeUpload: Sendable {
     let ack: String?
 
     /// How long packing runs before a second walk adds up the total; quick uploads are spared it.
-    private static let measureDelay: Duration = .milliseconds(ProgressBar.isAvailable ? 300 : 3_000)
+    private static let measureDelay: Duration = .milliseconds(LiveLine.isAvailable ? 300 : 3_000)
 
     /// Uploads.
     ///
@@ -26,11 +26,29 @@ struct TreeUpload: Sendable {
             tree = try await store(reportsSkipped: false)
         }
         guard tree.entryCount > 0 else { return nil }
+        try await Self.copy(tree, ack: ack, api)
+        return tree
+    }
+
+    /// Uploads the entries of an array.
+    static func send(_ entries: EntryList, ack: String?, to api: BlobAPI) async throws -> FileTree {
+        let uploader = BlobUploader(api)
+        defer { uploader.fail(CancellationError()) }
+        let tree = try await onThread {
+            let tree = try entries.pack(into: uploader)
+            try uploader.finish()
+            return tree
+        }
+        try await api.store(tree)
+        try await copy(tree, ack: ack, api)
+        return tree
+    }
+
+    private static func copy(_ tree: FileTree, ack: String?, _ api: BlobAPI) async throws {
         // How many bytes the other nodes lack is not known.
         let bar = ProgressBar("copying to other nodes")
         defer { bar.finish() }
         try await api.copy(tree.digest, ack: ack) { bar.update(doneBytes: $0) }
-        return tree
     }
 
     private func store(reportsSkipped: Bool) async throws -> FileTree {

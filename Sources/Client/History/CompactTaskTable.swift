@@ -14,7 +14,10 @@ enum CompactTaskTable {
     /// The last group of an ID: 48 random bits, whereas its beginning is the time of submission.
     ///
     /// Twelve digits without a hyphen are never the prefix of an ID either.
-    static func shortID(_ id: String) -> String { String(id.suffix(12)) }
+    static func shortID(_ id: String) -> String {
+        guard let member = MemberID(id) else { return String(id.suffix(12)) }
+        return MemberID(array: shortID(member.array), index: member.index).description
+    }
 
     /// A task's cells, still with its full ID.
     static func row(of task: TaskView, now: WallTime) -> [String] {
@@ -25,7 +28,8 @@ enum CompactTaskTable {
             task.id, state,
             WallTime(api: task.submitted).map { DurationText.rough(now - $0) } ?? "-",
             task.runTime(at: now).map(DurationText.precise) ?? "-",
-            task.node ?? "-", task.name ?? "-", String(command.prefix(commandLengthMax)),
+            task.node ?? "-", task.name ?? "-",
+            ArrayText.prefix(of: task) + command.prefix(commandLengthMax),
         ]
     }
 

@@ -5,7 +5,7 @@ import Model
 /// What `client status` prints about a task.
 struct StatusPage {
     /// A labelled line, which is left out when it has no value.
-    private typealias Field = (label: String, value: String?)
+    typealias Field = (label: String, value: String?)
 
     let task: TaskView
     let now: WallTime
@@ -21,7 +21,9 @@ struct StatusPage {
     /// The page for a terminal.
     var lines: [String] {
         let sections = [
-            StatusPage.lines(of: summary + times), resources, StatusPage.lines(of: files), attempts,
+            StatusPage.lines(of: summary + times),
+            StatusPage.lines(of: arrayFields + dependencyFields), resources,
+            StatusPage.lines(of: files), attempts,
             StatusPage.lines(of: [("Run again", task.spec.map { RunLine($0).text })]),
         ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
@@ -34,7 +36,7 @@ struct StatusPage {
         if !task.reason.isEmpty { lines.append(task.reason) }
         if let usage = task.usage { lines.append(UsageText.line(usage)) }
         if let waitsFor = task.waitsFor { lines.append(waitsFor) }
-        lines += StatusPage.lines(of: files)
+        lines += StatusPage.lines(of: arrayFields + dependencyFields + files)
         return task.attempts.isEmpty ? lines : lines + [""] + TaskTable.lines(of: task.attempts)
     }
 
@@ -162,7 +164,9 @@ struct StatusPage {
     private var files: [Field] {
         guard let files = task.spec?.files else { return [] }
         let outputs = task.outputs
-        let canCopy = task.state == "running" || outputs?.files != nil && outputs?.lost != true
+        let canCopy =
+            task.state == "running" || task.array != nil && task.started != nil
+            || outputs?.files != nil && outputs?.lost != true
         return [
             ("Files sent", files.inputs.map(StatusPage.size)),
             ("Download", files.download?.map(RunLine.quoted).joined(separator: " ")),
@@ -173,7 +177,10 @@ struct StatusPage {
 
     private var outputsText: String? {
         if let error = task.outputs?.error { return "could not be stored: \(error)" }
-        guard let tree = task.outputs?.files else { return task.isTerminal ? "none" : nil }
+        // An array's outputs are those of its chunks.
+        guard let tree = task.outputs?.files else {
+            return task.isTerminal && task.array == nil ? "none" : nil
+        }
         let size = StatusPage.size(tree)
         return task.outputs?.lost == true ? "lost: no reachable node has them (\(size))" : size
     }
@@ -183,9 +190,10 @@ struct StatusPage {
         return "\(UsageText.bytes(tree.sizeBytes)) in \(entries)"
     }
 
-    private var shortID: String { CompactTaskTable.shortID(task.id) }
+    var shortID: String { CompactTaskTable.shortID(task.id) }
 
-    private func command(_ name: String, _ arguments: String...) -> String {
+    /// A command line for the same node.
+    func command(_ name: String, _ arguments: String...) -> String {
         (["client", name] + (nodeOption.map { ["--node", $0] } ?? []) + arguments)
             .map(RunLine.quoted).joined(separator: " ")
     }

@@ -2,7 +2,7 @@ import ControlAPI
 
 /// Shows a pull's progress on standard error: as a bar on a terminal, else as a line now and then.
 struct PullProgress {
-    private let bar = ProgressBar.isAvailable ? ProgressBar("pulling") : nil
+    private let bar = LiveLine.isAvailable ? ProgressBar("pulling") : nil
     private var lastShown: (text: String, time: ContinuousClock.Instant)?
 
     /// How often a line is written where it cannot replace the last one.

@@ -90,7 +90,7 @@ enum Output {
 
     /// Writes one line to standard error, with its control characters escaped.
     static func error(_ text: String) {
-        ProgressBar.whileHidden { write((TerminalText.escaped(text) + "\n").utf8, to: 2) }
+        LiveLine.whileHidden { write((TerminalText.escaped(text) + "\n").utf8, to: 2) }
     }
 }
 
@@ -118,17 +118,20 @@ struct Table {
         let widths = (0..<columns).map { column in
             rows.map { column < $0.count ? $0[column].count : 0 }.max() ?? 0
         }
-        return rows.map { row in
-            var line = ""
-            for (column, cell) in row.enumerated() {
-                line += cell
-                if column + 1 < row.count {
-                    line += String(repeating: " ", count: widths[column] - cell.count + 2)
-                }
+        return rows.map { Table.line(of: $0, widths) }
+    }
+
+    /// One row of escaped cells in columns of these widths.
+    static func line(of row: [String], _ widths: [Int]) -> String {
+        var line = ""
+        for (column, cell) in row.enumerated() {
+            line += cell
+            if column + 1 < row.count {
+                line += String(repeating: " ", count: widths[column] - cell.count + 2)
             }
-            while line.last == " " { line.removeLast() }
-            return line
         }
+        while line.last == " " { line.removeLast() }
+        return line
     }
 }
 

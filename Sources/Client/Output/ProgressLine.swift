@@ -13,18 +13,33 @@ struct ProgressLine {
     /// Longer estimates are not shown.
     private static let secondsLeftMax = 100.0 * 3_600
 
-    /// The line for a terminal of this width; its last column stays free, or the line would wrap.
+    /// The line for a terminal of this width.
     func text(columns: Int) -> String {
-        let room = columns - 1 - label.count - ProgressLine.figuresColumns - " [] ".count
-        var parts = [label, figures]
-        if let totalBytes, totalBytes > 0, room >= ProgressLine.barColumns.lowerBound {
-            let width = min(room, ProgressLine.barColumns.upperBound)
-            let filled = Int(Double(width) * min(1, Double(doneBytes) / Double(totalBytes)))
-            let bar = String(repeating: "=", count: filled) + ">"
+        ProgressLine.text(
+            label: label,
+            fraction: totalBytes.flatMap { $0 > 0 ? Double(doneBytes) / Double($0) : nil },
+            figures: figures, figuresColumns: ProgressLine.figuresColumns, columns: columns)
+    }
+
+    /// Lays out any progress line; the terminal's last column stays free, or the line would wrap.
+    static func text(
+        label: String?, fraction: Double?, figures: String, figuresColumns: Int, columns: Int
+    ) -> String {
+        let room = columns - 1 - (label?.count ?? 0) - figuresColumns - " [] ".count
+        var parts = label.map { [$0] } ?? []
+        if let fraction, room >= barColumns.lowerBound {
+            let width = min(room, barColumns.upperBound)
+            let bar = String(repeating: "=", count: Int(Double(width) * min(1, fraction))) + ">"
             let blank = String(repeating: " ", count: width)
-            parts.insert("[\((bar + blank).prefix(width))]", at: 1)
+            parts.append("[\((bar + blank).prefix(width))]")
         }
-        return String(parts.joined(separator: " ").prefix(max(0, columns - 1)))
+        return String((parts + [figures]).joined(separator: " ").prefix(max(0, columns - 1)))
+    }
+
+    /// An estimate such as `0:04 left`; `nil` for one that has passed or is too long.
+    static func timeLeft(_ seconds: Double) -> String? {
+        guard seconds > 0, seconds.rounded(.up) < secondsLeftMax else { return nil }
+        return "\(clock(Int(seconds.rounded(.up)))) left"
     }
 
     private var figures: String {
@@ -33,9 +48,8 @@ struct ProgressLine {
         guard let rate = UInt64(exactly: bytesPerSecond.rounded()), rate > 0 else { return text }
         text += ", \(UsageText.bytes(rate))/s"
         guard let totalBytes, doneBytes < totalBytes else { return text }
-        let seconds = (Double(totalBytes - doneBytes) / bytesPerSecond).rounded(.up)
-        guard seconds < ProgressLine.secondsLeftMax else { return text }
-        return text + ", \(ProgressLine.clock(Int(seconds))) left"
+        let left = ProgressLine.timeLeft(Double(totalBytes - doneBytes) / bytesPerSecond)
+        return left.map { "\(text), \($0)" } ?? text
     }
 
     private static func clock(_ seconds: Int) -> String {

@@ -23,7 +23,9 @@ struct AttachedRun {
         defer { terminal?.restore() }
         let ending: Attachment.Ending
         do {
-            ending = try await Attachment(connection: connection, task: task.id).follow()
+            ending = try await Attachment(
+                connection: connection, task: task.id, hasParents: submission.hasParents
+            ).follow()
         } catch {
             throw await failure(after: error)
         }
@@ -67,9 +69,13 @@ struct AttachedRun {
                     "client: to get the task's files, run: \(FileReturn.command(for: task.id))")
             }
         }
-        guard isHungUp else { return error }
-        return ClientFailure(
-            "the terminal was closed, so the task is being stopped; see: client status \(task.id)",
+        return isHungUp ? Self.hangUp(of: task.id) : error
+    }
+
+    /// How the client ends when its terminal was closed.
+    static func hangUp(of task: String) -> ClientFailure {
+        ClientFailure(
+            "the terminal was closed, so the task is being stopped; see: client status \(task)",
             code: 128 + SIGHUP)
     }
 }

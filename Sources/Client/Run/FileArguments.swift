@@ -17,13 +17,18 @@ struct FileArguments: ParsableArguments {
     var upload: [String] = []
     @Option(
         help: ArgumentHelp(
+            "Put the output files of another task or array in /work, or only PATH of them. "
+                + "Implies --after. Repeatable.", valueName: "task[:path]"))
+    var uploadFrom: [String] = []
+    @Option(
+        help: ArgumentHelp(
             "Keep only the files in /work that match this glob, and copy them to the current "
                 + "folder when the task ends. Quote the pattern. Repeatable.",
             valueName: "pattern"))
     var download: [String] = []
 
     /// Whether any of the flags was given.
-    var isGiven: Bool { here || !upload.isEmpty || !download.isEmpty }
+    var isGiven: Bool { here || !upload.isEmpty || !uploadFrom.isEmpty || !download.isEmpty }
     /// Whether an attached run copies the task's files to the current folder.
     var returnsFiles: Bool { here || !download.isEmpty }
 

@@ -10,17 +10,25 @@ struct FileSubmission {
     private let api: BlobAPI
     private let plan: UploadPlan
     private let files: FileArguments
-    /// The request as it is without the upload.
-    private let plain: SubmitRequest
+    /// The entries of an array, which are uploaded too.
+    let entries: EntryList?
+    /// The request as it is without the files.
+    private var plain: SubmitRequest
     private var request: SubmitRequest
     private var cache: UploadCache?
     /// Why the program was not sent along.
     private var omission: String?
 
-    init(_ request: SubmitRequest, _ plan: UploadPlan, _ files: FileArguments, to api: BlobAPI) {
-        (self.api, self.plan, self.files) = (api, plan, files)
+    init(
+        _ request: SubmitRequest, _ plan: UploadPlan, _ files: FileArguments,
+        entries: EntryList? = nil, to api: BlobAPI
+    ) {
+        (self.api, self.plan, self.files, self.entries) = (api, plan, files, entries)
         (plain, self.request) = (request, request)
     }
+
+    /// Whether the task waits for others.
+    var hasParents: Bool { request.spec.dependencies != nil }
 
     /// What is done with the task's files when it has ended.
     var fileReturn: FileReturn {
@@ -29,8 +37,17 @@ struct FileSubmission {
             cache: plan.mirrorsFolder ? cache : nil)
     }
 
-    /// Uploads the files, if there are any; no task exists before `submit`.
+    /// Uploads the files and the entries, if there are any; no task exists before `submit`.
     mutating func upload(caches: @autoclosure () -> UploadCacheFolder?) async throws {
+        try await uploadFiles(caches: caches())
+        guard let entries else { return }
+        try await api.checkSupport()
+        let tree = TreeView(try await TreeUpload.send(entries, ack: plain.ack, to: api))
+        plain.spec.array?.entries = tree
+        request.spec.array?.entries = tree
+    }
+
+    private mutating func uploadFiles(caches: @autoclosure () -> UploadCacheFolder?) async throws {
         guard files.isGiven || plan.fallbackProgram != nil else { return }
         do {
             try await reporting(code: 125) {
@@ -54,6 +71,11 @@ struct FileSubmission {
         do {
             return try await Submission(connection: api.connection, request: request).submit()
         } catch let failure as ClientFailure
+            where failure.isRefusal && Self.namesArrayFields(failure.message)
+        {
+            let advice = api.connection.upgradeAdvice(for: "run arrays or dependencies")
+            throw ClientFailure(advice, code: 125)
+        } catch let failure as ClientFailure
             where failure.isRefusal && request.spec.files?.program != nil
         {
             (omission, request) = (failure.message, plain)
@@ -67,6 +89,11 @@ struct FileSubmission {
             return nil
         }
         return "\(plan.command[0]) could not be sent along: \(omission)"
+    }
+
+    /// Whether a refusal is that of an older node, which takes no request with fields that it lacks.
+    private static func namesArrayFields(_ refusal: String) -> Bool {
+        ["array", "dependencies"].contains { refusal.contains("field spec.\($0);") }
     }
 
     private mutating func send(_ caches: UploadCacheFolder?) async throws -> FileTree? {

@@ -19,6 +19,10 @@ struct RunCommand: AsyncParsableCommand {
             failed; a local file that you changed meanwhile is kept. After --detach, get them \
             with 'client cp'.
 
+            With --array or --each-line the command runs many times, as the members of one array. \
+            Each member's output is printed whole when its chunk has ended. The exit code is 1 if \
+            any member failed, and the first Ctrl-C cancels the array.
+
             Ctrl-C sends SIGINT to the task. A second Ctrl-C within one second cancels the task, \
             and a third exits the client. SIGTERM and SIGHUP are forwarded too; they cancel a \
             task that has not started yet or that --restart would run again. Losing the \
@@ -31,6 +35,9 @@ struct RunCommand: AsyncParsableCommand {
               client run --upload data/ --download 'out/*.csv' ./train.py
               client run -d --name build --here --cpus 2 --memory 1G make -j2
               client run -it --image alpine sh
+              client run --array 1-1000 ./sim.sh
+              find . -name '*.wav' | client run --here --each-line - ./encode {}
+              client run --upload-from "$id" --download report.pdf ./report.py
             """)
 
     @OptionGroup var common: CommonOptions
@@ -40,12 +47,11 @@ struct RunCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "When to pull --image from its registry (default: missing).", valueName: "policy"))
     var pull: PullPolicy?
-    @Option(
-        help: ArgumentHelp(
-            "Number of nodes that must store the task on disk before the submission succeeds: "
-                + "1 or more, or majority (default: 2).", valueName: "count"))
+    @Option(help: .ack)
     var ack: String?
     @OptionGroup(title: "File options") var files: FileArguments
+    @OptionGroup(title: "Array options") var array: ArrayArguments
+    @OptionGroup(title: "Dependency options") var dependencies: DependencyArguments
     @OptionGroup(title: "Task options") var task: TaskArguments
     @OptionGroup(title: "Container options") var container: ContainerArguments
 
@@ -63,30 +69,53 @@ struct RunCommand: AsyncParsableCommand {
             let connection = try Connection(common.node)
             let spec = try spec()
             let terminal = try terminal()
-            let plan = try UploadPlan(files, for: spec)
             // Before signals are caught: Ctrl-C ends the client, and with it the pull or the upload.
-            if let image = task.image {
-                try await ImagePull(connection: connection).prepare(image, pull ?? .missing)
-            }
-            // Before any file is read: files that change after the ID's time are not overwritten.
-            let id = newID()
-            var submission = FileSubmission(
-                SubmitRequest(id: id, spec: spec, ack: ack), plan, files,
-                to: BlobAPI(connection: connection))
-            try await submission.upload(caches: UploadCacheFolder())
+            var (id, submission) = try await prepare(spec, connection)
             let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
             let interrupts =
-                detach ? nil : SignalForwarder(task: id, runsAgain: runsAgain, terminal: terminal)
+                detach
+                ? nil
+                : SignalForwarder(
+                    task: id, runsAgain: runsAgain, isArray: array.isGiven, terminal: terminal)
             let reply = try await submission.submit()
             if let notice = reply.notice { Output.error("client: \(notice)") }
             guard let interrupts else { return Output.line(reply.task.id) }
             interrupts.attach(to: connection)
+            guard !array.isGiven else {
+                return try await AttachedArray(reply.task, submission, interrupts, connection)
+                    .run(isTagged: array.tag, keepsOrder: array.keepOrder)
+            }
             try await AttachedRun(
                 connection: connection, task: reply.task, submission: submission,
                 interrupts: interrupts, terminal: terminal,
                 typing: try beginTyping(to: id, connection, terminal)
             ).run()
         }
+    }
+
+    /// Finds the parents, reads the entries, pulls the image and uploads the files.
+    private func prepare(_ given: SpecView, _ connection: Connection) async throws
+        -> (id: String, submission: FileSubmission)
+    {
+        var spec = given
+        if let named = spec.dependencies {
+            spec.dependencies = try await DependencyArguments.resolve(named, connection)
+        }
+        // First: the program that writes the entries may also write the files.
+        let entries = try array.readEntries(into: &spec)
+        try Self.check(spec)
+        if let hint = array.hint(for: spec.command) { Output.error("client: \(hint)") }
+        let plan = try UploadPlan(files, for: spec)
+        if let image = task.image {
+            try await ImagePull(connection: connection).prepare(image, pull ?? .missing)
+        }
+        // Before any file is read: files that change after the ID's time are not overwritten.
+        let id = Self.newID()
+        var submission = FileSubmission(
+            SubmitRequest(id: id, spec: spec, ack: ack), plan, files, entries: entries,
+            to: BlobAPI(connection: connection))
+        try await submission.upload(caches: UploadCacheFolder())
+        return (id, submission)
     }
 
     /// The terminal at which the user sits, if the task is to have it.
@@ -109,7 +138,8 @@ struct RunCommand: AsyncParsableCommand {
         return link
     }
 
-    private func newID() -> String {
+    /// An ID for a task that is submitted now.
+    static func newID() -> String {
         var generator = SystemRandomNumberGenerator()
         let now = WallTime(milliseconds: Int64(Date().timeIntervalSince1970 * 1_000))
         return TaskID(at: now, using: &generator).description
@@ -138,15 +168,21 @@ struct RunCommand: AsyncParsableCommand {
         try task.read(into: &spec)
         try container.read(into: &spec)
         try files.read(into: &spec)
+        try array.read(into: &spec, isDetached: detach)
         // Checked here as well as by the node: the error comes sooner, and without a network.
         _ = try Self.reading("--ack", ack, Quantities.ack)
+        try Self.check(spec)
+        try dependencies.read(into: &spec, uploads: files.uploadFrom)
+        return spec
+    }
+
+    private static func check(_ spec: SpecView) throws {
         do {
             _ = try spec.spec()
         } catch {
             let subject = error.field.map(RunCommand.option) ?? "the task"
             throw ClientFailure("run: \(subject): \(error.cause)", code: 125)
         }
-        return spec
     }
 
     /// Reads an option's value, when there is one; an error names the option.
@@ -163,6 +199,12 @@ struct RunCommand: AsyncParsableCommand {
 
     /// The option with which people set a field of a submission.
     static func option(of field: String) -> String {
-        TaskOption.all.first { $0.key == field }?.flag.map { "--\($0.name)" } ?? "the \(field)"
+        let arrayFlags = [
+            "array": "--array", "array.chunk": "--chunk", "array.max_parallel": "--max-parallel",
+            "array.max_failures": "--max-failures",
+        ]
+        return arrayFlags[field]
+            ?? TaskOption.all.first { $0.key == field }?.flag.map { "--\($0.name)" }
+            ?? "the \(field)"
     }
 }

@@ -19,7 +19,13 @@ struct RunLine {
             let arguments = option.arguments(shown)
             if arguments != option.arguments(defaults) { words += arguments }
         }
-        if let files = spec.files { words += RunLine.arguments(for: files) }
+        let dependencies = spec.dependencies ?? []
+        if let files = spec.files {
+            words += RunLine.arguments(
+                for: files, hasImports: dependencies.contains { $0.upload != nil })
+        }
+        if let array = spec.array { words += RunLine.arguments(for: array) }
+        words += dependencies.flatMap(RunLine.arguments)
         if spec.command.first?.hasPrefix("-") == true { words.append("--") }
         words += spec.command
     }
@@ -28,14 +34,37 @@ struct RunLine {
     var text: String { words.map(RunLine.quoted).joined(separator: " ") }
 
     /// The local paths of an upload are not recorded, so a placeholder stands for them.
-    private static func arguments(for files: FilesView) -> [String] {
+    private static func arguments(for files: FilesView, hasImports: Bool) -> [String] {
         // The command itself names a program that was sent along.
         guard files.program == nil else { return [] }
         let downloads = (files.download ?? []).flatMap {
             $0.hasPrefix("-") ? ["--download=\($0)"] : ["--download", $0]
         }
-        let hasUpload = files.inputs != nil || downloads.isEmpty
+        let hasUpload = files.inputs != nil || downloads.isEmpty && !hasImports
         return (hasUpload ? ["--upload", "<uploaded files>"] : []) + downloads
+    }
+
+    private static func arguments(for array: ArrayView) -> [String] {
+        let defaults = ArrayArguments.defaults
+        let limits = [
+            ("--chunk", array.chunk, defaults.chunkSize),
+            ("--max-parallel", array.maxParallel, defaults.parallelMax),
+            ("--max-failures", array.maxFailures, defaults.failuresMax),
+        ]
+        var words = ["--array", array.indices]
+        if array.entries != nil { words += ["--each-line", "<entries>"] }
+        for case (let flag, let value?, let usual) in limits where value != usual {
+            words += [flag, "\(value)"]
+        }
+        return words
+    }
+
+    private static func arguments(for dependency: DependencyView) -> [String] {
+        if let path = dependency.upload {
+            return ["--upload-from", dependency.task + (path.isEmpty ? "" : ":\(path)")]
+        }
+        let condition = dependency.condition ?? "success"
+        return [condition == "success" ? "--after" : "--after-\(condition)", dependency.task]
     }
 
     /// Removes the values that a node shows although the user did not set them.

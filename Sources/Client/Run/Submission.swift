@@ -4,10 +4,28 @@ import NIOHTTP1
 /// A submission that is repeated until a node has answered; the ID makes repetition harmless.
 struct Submission {
     let connection: Connection
-    let request: SubmitRequest
+    private let path: String
+    private let request: any Encodable & Sendable
+    private let id: String?
+    /// The command's exit code for its own errors.
+    private let errorCode: Int32
     /// How long an answer may stay away once one was missed: a daemon that is started anew is back
     /// by then, and knows whether it has the task.
     var absenceMax = Attachment.absenceMax
+
+    /// Prepares the submission of a new task.
+    init(
+        connection: Connection, request: SubmitRequest, absenceMax: Duration = Attachment.absenceMax
+    ) {
+        (self.connection, self.request, self.absenceMax) = (connection, request, absenceMax)
+        (path, id, errorCode) = (APIPaths.tasks, request.id, 125)
+    }
+
+    /// Prepares the submission of what another task did not complete.
+    init(connection: Connection, retry: RetryRequest, of task: String) {
+        (self.connection, request) = (connection, retry)
+        (path, id, errorCode) = ("\(APIPaths.task(task))/retry", retry.id, 1)
+    }
 
     /// Submits, over restarts of the node.
     ///
@@ -17,7 +35,7 @@ struct Submission {
         // When an answer was missed for the first time: since then the task may be taken in.
         var missed: ContinuousClock.Instant?
         do {
-            return try await reporting(code: 125) { try await submit(&missed) }
+            return try await reporting(code: errorCode) { try await submit(&missed) }
         } catch let failure as ClientFailure where missed != nil {
             throw ClientFailure(
                 "\(failure.message). The task may have been accepted; check with: \(look)",
@@ -26,14 +44,14 @@ struct Submission {
     }
 
     /// With what people find out what has become of the task.
-    private var look: String { request.id.map { "client status \($0)" } ?? "client list" }
+    private var look: String { id.map { "client status \($0)" } ?? "client list" }
 
     private func submit(_ missed: inout ContinuousClock.Instant?) async throws -> SubmitReply {
         var isTold = false
         while true {
             do {
                 return try await connection.ask(
-                    .POST, APIPaths.tasks, request, as: SubmitReply.self)
+                    .POST, path, request, as: SubmitReply.self)
             } catch let error where Connection.isAway(error) {
                 // Where nobody has listened so far, nobody has the task.
                 if missed == nil, (error as? Unreachable)?.isRefused == true { throw error }

@@ -1,0 +1,82 @@
+import ArgumentParser
+import ControlAPI
+import FileTrees
+import Model
+import Synchronization
+
+/// `client cp` from a whole array: the files of all chunks that have ended.
+struct ArrayCopy: Sendable {
+    let api: BlobAPI
+    let array: TaskView
+    /// What to take of each chunk; empty for all.
+    let path: String
+
+    private var request: FileSelection.Request { path.isEmpty ? .all(patterns: []) : .path(path) }
+
+    /// Merges the files into a folder.
+    func copy(into destination: String, force: Bool) async throws {
+        let download = ArrayDownload(request, of: array.id, into: destination, api, force: force)
+        download.interruption.begin()
+        let bar = LiveLine()
+        let done = ChunkCounter()
+        bar.start { [total = array.array?.chunks ?? 0] in done.text(of: total, columns: $0) }
+        defer { bar.finish() }
+        try await forEachBatch { chunks in
+            try await download.merge(chunks)
+            done.add(chunks.count)
+        }
+        download.finish()
+        guard download.failureCount == 0 else { throw ExitCode(1) }
+        guard download.chunkCount > 0 else { throw TaskTree.absence(of: path, in: array) }
+        guard !array.isTerminal else { return }
+        Output.error("client: the array has not ended; copied the files of the chunks that have")
+    }
+
+    /// The tree of the only chunk that has files at the path.
+    func onlyTree() async throws -> BlobDigest {
+        var found: BlobDigest?
+        try await forEachBatch { chunks in
+            for files in chunks.compactMap(\.outputs?.files) {
+                let download = TreeDownload(api: api, tree: try files.tree().digest, task: array.id)
+                let count = try await download.read {
+                    try FileSelection(request, in: $0, from: $1).fileCount
+                }
+                guard count > 0 else { continue }
+                guard found == nil else {
+                    throw ClientFailure(
+                        "cp: '-' takes one file, but several chunks have one; name a member, as in "
+                            + "ID_17:PATH, or copy them to a folder")
+                }
+                found = download.tree
+            }
+        }
+        guard let found else { throw TaskTree.absence(of: path, in: array) }
+        return found
+    }
+
+    private func forEachBatch(_ handle: ([ChunkView]) async throws -> Void) async throws {
+        if array.spec?.files == nil, let problem = TaskTree.problem(of: array) {
+            throw ClientFailure("task \(array.id) \(problem)")
+        }
+        var feed = ChunkFeed(of: array.id, api.connection)
+        // The node may know that the array has ended before it knows every chunk's result.
+        guard array.isTerminal, array.unconfirmed else {
+            return try await feed.readEnded(handle: handle)
+        }
+        _ = try await feed.follow(handle: handle)
+    }
+}
+
+/// Counts the chunks that were copied, for a progress bar.
+private final class ChunkCounter: Sendable {
+    private let count = Atomic(0)
+
+    func add(_ more: Int) { count.add(more, ordering: .relaxed) }
+
+    func text(of total: Int, columns: Int) -> String {
+        let done = count.load(ordering: .relaxed)
+        return ProgressLine.text(
+            label: "downloading", fraction: Double(done) / Double(max(total, 1)),
+            figures: "\(done) of \(total) chunks", figuresColumns: 26, columns: columns)
+    }
+}

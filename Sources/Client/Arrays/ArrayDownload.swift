@@ -1,0 +1,188 @@
+import ControlAPI
+import FileTrees
+import Glibc
+import Model
+import Synchronization
+
+/// Merges the files of an array's chunks into one local folder.
+///
+/// The first chunk to bring a path gets it. Other versions are saved beside it under their
+/// member's index, and reported. Its calls must not overlap, except for `halt`.
+final class ArrayDownload: @unchecked Sendable {
+    let interruption = Interruption()
+    /// How many chunks had selected files.
+    private(set) var chunkCount = 0
+    /// How many chunks' files are missing.
+    private(set) var failureCount = 0
+    /// The `--download` patterns that have matched nothing so far.
+    private(set) var unmatched: [String] = []
+
+    private var api: BlobAPI
+    private let request: FileSelection.Request
+    private let destination: String
+    /// Whether the destination is the copy's name, and not a folder to put it in.
+    private let isRenaming: Bool
+    private let cache: UploadCache?
+    private let unchangedSince: Int64?
+    private var conflictCount = 0
+    /// Held while files are written.
+    private let writing = Mutex(())
+
+    /// How many chunks are fetched ahead of the unpacker.
+    private static let batchCount = 6
+    private static let messagesMax = 20
+    /// How long a chunk's files are asked for once others have not come.
+    private static let laterAbsenceMax: Duration = .seconds(2)
+
+    /// Prepares a download.
+    ///
+    /// - Parameters:
+    ///   - request: Which files of each chunk to take.
+    ///   - array: The array's whole ID: local files that changed after its time are kept.
+    ///   - destination: The local folder, or the name of the copy.
+    ///   - api: The node.
+    ///   - force: Whether to replace every file that this download has not written.
+    ///   - cache: The upload cache of the destination.
+    init(
+        _ request: FileSelection.Request, of array: String, into destination: String,
+        _ api: BlobAPI,
+        force: Bool = false, cache: UploadCache? = nil
+    ) {
+        (self.api, self.request, self.destination, self.cache) = (api, request, destination, cache)
+        isRenaming =
+            LocalPath(destination).type != S_IFDIR && destination.utf8.last != UInt8(ascii: "/")
+        if case .all(let patterns) = request { unmatched = patterns }
+        // The ID's time may be ahead of this clock, and no chunk may replace another's file.
+        let start = Self.nextFileTime()
+        unchangedSince = force ? start : TreeDownload.nanoseconds(of: array).map { min($0, start) }
+    }
+
+    /// Writes the files of some chunks; one whose files cannot be had is reported and skipped.
+    ///
+    /// - Throws: `Unreachable`, or `ClientFailure` after an interruption.
+    func merge(_ chunks: [ChunkView]) async throws {
+        let stored = chunks.filter { chunk in
+            if let error = chunk.outputs?.error { fail(chunk, "they were not stored: \(error)") }
+            guard chunk.outputs?.lost == true else { return chunk.outputs?.files != nil }
+            fail(chunk, "no reachable node has them")
+            return false
+        }
+        for start in stride(from: 0, to: stored.count, by: Self.batchCount) {
+            let batch = Array(stored[start...].prefix(Self.batchCount))
+            let fetches = batch.compactMap(\.outputs?.files).map { files in
+                Task { [api] in try await BlobDownloader.preload(files.tree(), api) }
+            }
+            for (chunk, fetch) in zip(batch, fetches) { try await merge(chunk, fetch.result) }
+        }
+    }
+
+    /// Reports what had no message of its own.
+    func finish() {
+        if conflictCount > Self.messagesMax {
+            Output.error(
+                "client: saved \(conflictCount - Self.messagesMax) more files as NAME.task-INDEX; "
+                    + "give each member's files their own names")
+        }
+        if failureCount > Self.messagesMax {
+            Output.error(
+                "client: the files of \(failureCount - Self.messagesMax) more chunks are missing")
+        }
+    }
+
+    /// Stops the download, and blocks until no partial file is left.
+    func halt() {
+        interruption.note(SIGINT)
+        writing.withLock { _ in }
+    }
+
+    private func merge(_ chunk: ChunkView, _ fetched: Result<[BlobDigest: [UInt8]], any Error>)
+        async throws
+    {
+        do {
+            guard let tree = try chunk.outputs?.files?.tree().digest else { return }
+            let blobs = try fetched.get()
+            try await onThread { [self] in
+                let source = BlobDownloader(api, tree: tree, preloaded: blobs) {
+                    self.interruption.signal != nil
+                }
+                try writing.withLock { _ in try write(chunk, tree, from: source) }
+            }
+        } catch let error as Unreachable {
+            throw error
+        } catch {
+            if let signal = interruption.signal {
+                throw ClientFailure("the download was interrupted", code: 128 + signal)
+            }
+            if error is ServerError { api.absenceMax = Self.laterAbsenceMax }
+            fail(chunk, (error as? ServerError)?.message ?? "\(error)")
+        }
+    }
+
+    private func write(_ chunk: ChunkView, _ tree: BlobDigest, from source: BlobDownloader) throws {
+        guard interruption.signal == nil else { throw CancellationError() }
+        let manifest = try TreeManifest(root: tree, from: source)
+        if !unmatched.isEmpty {
+            unmatched = try DownloadGlobs(unmatched).unmatched(in: manifest, from: source)
+        }
+        let selection = try FileSelection(request, in: manifest, from: source)
+        guard selection.entryCount > 0 else { return }
+        var options = selection.mergeOptions
+        // The first chunk creates the copy, which later ones must not take for a folder to copy into.
+        if isRenaming, chunkCount > 0 { options.takesContent = true }
+        options.unchangedSinceNanoseconds = unchangedSince
+        options.conflictSuffix += "-\(chunk.indices.prefix(while: \.isNumber))"
+        options.cache = try cache(for: manifest, source)
+        options.isCanceled = { self.interruption.signal != nil }
+        options.conflict = { self.report($0, chunk) }
+        chunkCount += 1
+        try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
+    }
+
+    /// The cache, if the chunk may replace a local file: each use reads and writes all of it.
+    private func cache(for manifest: TreeManifest, _ source: BlobDownloader) throws -> UploadCache?
+    {
+        guard let cache else { return nil }
+        var meetsLocalFile = false
+        try manifest.forEachEntry(from: source) { entry in
+            guard !meetsLocalFile, entry.kind != .folder else { return }
+            let path = (destination.utf8 + [UInt8(ascii: "/")] + entry.path.bytes + [0])
+            var status = stat()
+            meetsLocalFile = lstat(path.map { CChar(truncatingIfNeeded: $0) }, &status) == 0
+        }
+        return meetsLocalFile ? cache : nil
+    }
+
+    private func report(_ conflict: MergeConflict, _ chunk: ChunkView) {
+        conflictCount += 1
+        guard conflictCount <= Self.messagesMax else { return }
+        Output.error(
+            TreeDownload.message(
+                conflict, change: "another member wrote too, or which has changed here",
+                version: "the version of \(chunk.members)"))
+    }
+
+    private func fail(_ chunk: ChunkView, _ cause: String) {
+        failureCount += 1
+        guard failureCount <= Self.messagesMax else { return }
+        Output.error("client: the files of \(chunk.members) are missing: \(cause)")
+    }
+
+    /// Waits for the next tick of the clock that stamps files, and returns it in Unix nanoseconds.
+    private static func nextFileTime() -> Int64 {
+        func now() -> Int64 {
+            var time = timespec()
+            clock_gettime(CLOCK_REALTIME_COARSE, &time)
+            return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
+        }
+        let first = now()
+        while now() == first { usleep(500) }
+        return now()
+    }
+}
+
+extension ChunkView {
+    /// Its members in words, such as `member 7` or `members 1-100`.
+    fileprivate var members: String {
+        (indices.allSatisfy(\.isNumber) ? "member " : "members ") + indices
+    }
+}

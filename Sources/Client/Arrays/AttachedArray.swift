@@ -1,0 +1,155 @@
+import ArgumentParser
+import ControlAPI
+import Glibc
+import Synchronization
+
+/// Stays with an array that was just submitted: its progress, output, files and exit code.
+final class AttachedArray {
+    private let connection: Connection
+    private let array: TaskView
+    private let submission: FileSubmission
+    private let interrupts: SignalForwarder
+    private let files: FileReturn
+    private let download: ArrayDownload?
+    private let bar = ArrayProgressBar()
+    private var feed: ChunkFeed
+    /// The size of the files that stay on the nodes.
+    private var keptSizeBytes: UInt64 = 0
+    private var failureCount = 0
+
+    /// How many failed members get a message of their own.
+    private static let failuresShownMax = 10
+
+    init(
+        _ array: TaskView, _ submission: FileSubmission, _ interrupts: SignalForwarder,
+        _ connection: Connection
+    ) {
+        (self.array, self.submission) = (array, submission)
+        (self.interrupts, self.connection) = (interrupts, connection)
+        feed = ChunkFeed(of: array.id, connection)
+        let files = submission.fileReturn
+        self.files = files
+        download =
+            files.isWanted
+            ? ArrayDownload(
+                .all(patterns: files.patterns), of: array.id, into: files.folder, files.api,
+                cache: files.cache) : nil
+    }
+
+    /// Follows the array to its end.
+    ///
+    /// - Throws: `ExitCode` with the array's code, or `ClientFailure`.
+    func run(isTagged: Bool, keepsOrder: Bool) async throws {
+        interrupts.beforeExit { [bar, download] in
+            bar.finish()
+            download?.halt()
+        }
+        var printer = MemberPrinter()
+        if isTagged { printer.tag = { [self] in try entry(of: $0) ?? "\($0)" } }
+        printer.memberFailed = { [self] in try report($0, $1) }
+        var output = ArrayOutput(of: array.id, connection, keepsOrder: keepsOrder, printer: printer)
+        let hint = QueueHint.begin(for: array.id, hasParents: submission.hasParents, connection)
+        defer { hint.cancel() }
+        let ended: TaskView
+        do {
+            defer { bar.finish() }
+            bar.start()
+            ended = try await feed.follow(progress: bar.update) { chunks in
+                try await output.take(chunks)
+                try await takeFiles(of: chunks)
+            }
+            try await output.finish()
+        } catch {
+            throw await failure(after: error)
+        }
+        interrupts.stop()
+        reportFiles(of: ended)
+        let code = Attachment.Ending(hasGap: output.printer.hasGap).code(of: ended)
+        if code == 0, LiveLine.isAvailable, let progress = ended.array {
+            let time = ended.runTime(at: .now).map { " in \(DurationText.precise($0))" } ?? ""
+            Output.error("client: \(ArrayText.counts(progress))\(time)")
+        }
+        throw ExitCode(code == 0 && download?.failureCount ?? 0 > 0 ? 125 : code)
+    }
+
+    /// A member's entry as one line of safe text.
+    private func entry(of index: UInt32) throws -> String? {
+        try submission.entries?.entry(index).map {
+            TerminalText.escaped(String(decoding: $0, as: UTF8.self))
+        }
+    }
+
+    private func report(_ index: UInt32, _ end: MemberEndView) throws {
+        guard ["failed", "lost"].contains(end.state) else { return }
+        failureCount += 1
+        guard failureCount <= Self.failuresShownMax else { return }
+        var member = array
+        (member.state, member.exitCode, member.reason) = (end.state, end.exitCode, end.reason)
+        let words =
+            Attachment.words(on: member)
+            ?? "failed\(end.exitCode.map { " with exit code \($0)" } ?? "")"
+        let entry = try entry(of: index).map { " (\(Screen.cut($0, to: 100)))" } ?? ""
+        Output.error("client: member \(index)\(entry) \(words)")
+        guard failureCount == 1 else { return }
+        if let cause = submission.explanation(for: member) { Output.error("client: \(cause)") }
+        let hint = ShellHint.text(
+            for: array.command, exitCode: end.exitCode, reason: end.reason,
+            invocation: "client run ...")
+        if let hint { Output.error(hint) }
+    }
+
+    private func takeFiles(of chunks: [ChunkView]) async throws {
+        if let download { return try await download.merge(chunks) }
+        for files in chunks.compactMap(\.outputs?.files) { keptSizeBytes += files.sizeBytes }
+    }
+
+    private func reportFiles(of ended: TaskView) {
+        let command = FileReturn.command(for: array.id)
+        guard let download else {
+            guard keptSizeBytes > 0 else { return }
+            return Output.error(
+                "client: the members wrote files (\(UsageText.bytes(keptSizeBytes))); to get them, "
+                    + "run: \(command)")
+        }
+        download.finish()
+        if download.failureCount > 0 {
+            Output.error("client: some files did not come back; to try again, run: \(command)")
+        } else if ended.started != nil {
+            files.report(unmatched: download.unmatched)
+        }
+    }
+
+    /// Cancels the array if its output cannot be written, and still fetches its files.
+    private func failure(after error: any Error) async -> any Error {
+        let isHungUp = interrupts.heedTerminal()
+        await interrupts.settle()
+        if let download {
+            if isHungUp || Output.failure != nil,
+                (try? await feed.follow(handle: download.merge)) != nil
+            {
+                download.finish()
+            } else {
+                Output.error(
+                    "client: to get the array's files, run: \(FileReturn.command(for: array.id))")
+            }
+        }
+        let cause = (error as? WriteFailure).map { Attachment.failure(of: $0, task: array.id) }
+        return isHungUp ? AttachedRun.hangUp(of: array.id) : cause ?? error
+    }
+}
+
+/// Shows an array's progress on a terminal.
+private final class ArrayProgressBar: Sendable {
+    private let progress = Mutex(ArrayProgress())
+    private let live = LiveLine()
+
+    func start() {
+        live.start { [weak self] columns in
+            self?.progress.withLock { $0.text(columns: columns, at: .now) } ?? ""
+        }
+    }
+
+    func update(_ view: ArrayProgressView) { progress.withLock { $0.update(view, at: .now) } }
+
+    func finish() { live.finish() }
+}

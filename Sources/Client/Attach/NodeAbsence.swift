@@ -1,0 +1,43 @@
+/// Decides for how long a command that follows a task goes on asking a node that is away.
+struct NodeAbsence {
+    private var lastSign = ContinuousClock.now
+    private var isTold = false
+
+    /// Notes that the node was there until this moment.
+    mutating func noteSign() { lastSign = .now }
+
+    /// Notes that the node has sent something, so that its next absence is reported again.
+    mutating func noteReturn() { (lastSign, isTold) = (.now, false) }
+
+    /// Reports an absence that is longer than a restart, and throws when it is too long.
+    mutating func check(_ connection: Connection, task: String) throws(ClientFailure) {
+        let absence = ContinuousClock.now - lastSign
+        let loss = "lost the connection to the node at \(connection.name); the task continues"
+        guard absence < Attachment.absenceMax else {
+            throw ClientFailure("\(loss); see: client wait \(task)", code: 125)
+        }
+        guard absence > Attachment.absenceSilent, !isTold else { return }
+        isTold = true
+        Output.error("client: \(loss); reconnecting")
+    }
+
+    /// Repeats a request until it returns a value, over broken connections and restarts of the node.
+    ///
+    /// `request` calls its argument whenever the node has sent something.
+    static func outlasting<Value>(
+        _ connection: Connection, task: String, _ request: (() -> Void) async throws -> Value?
+    ) async throws -> Value {
+        var absence = NodeAbsence()
+        while true {
+            var hasAnswered = false
+            do {
+                if let value = try await request({ hasAnswered = true }) { return value }
+            } catch let error
+                where Connection.isAway(error) || (error as? ServerError)?.code == "overloaded"
+            {}
+            if hasAnswered { absence.noteReturn() }
+            try absence.check(connection, task: task)
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+}

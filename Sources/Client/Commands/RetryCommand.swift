@@ -1,0 +1,41 @@
+import ArgumentParser
+import ControlAPI
+import Model
+
+/// `client retry`: submits again what did not complete.
+struct RetryCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "retry", abstract: "Run a task, or the rest of an array, again.",
+        discussion: """
+            Submits a new task with the same command, options and input files, and prints its ID. \
+            For an array, only the members that failed, were lost or were canceled run again, \
+            under their old indices. The task must have ended.
+
+            Example:
+              client wait "$(client retry 3f9a)"
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Option(help: .ack) var ack: String?
+    @Argument(help: .taskOrMember) var id: String
+
+    func run() async throws {
+        try await reporting {
+            let connection = try Connection(common.node)
+            let task = try await connection.findTask(id)
+            let request = RetryRequest(id: RunCommand.newID(), ack: ack)
+            let reply: SubmitReply
+            do {
+                reply = try await Submission(connection: connection, retry: request, of: task.id)
+                    .submit()
+            } catch let failure as ClientFailure
+                where failure.isRefusal && failure.message.contains(APIPaths.description)
+            {
+                // A node refers to its API's description when it does not know a route.
+                throw ClientFailure(connection.upgradeAdvice(for: "retry tasks"))
+            }
+            if let notice = reply.notice { Output.error("client: \(notice)") }
+            Output.line(reply.task.id)
+        }
+    }
+}

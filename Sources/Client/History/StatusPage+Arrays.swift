@@ -1,0 +1,49 @@
+import ControlAPI
+
+extension StatusPage {
+    /// How many dependencies get a line, unless the page is wide.
+    private static let dependenciesShownMax = 20
+
+    /// The lines about an array, or about the array of a member.
+    var arrayFields: [Field] {
+        if let member = task.member {
+            return [
+                ("Array", member.array), ("Member", "\(member.index), in chunk \(member.chunk)"),
+                ("Entry", member.entry),
+            ]
+        }
+        guard let array = task.array else { return [] }
+        let canRetry = task.isTerminal && task.state != "complete"
+        return [
+            ("Members", "\(array.members): \(ArrayText.counts(array))"),
+            ("Failed", array.failedIndices), ("Stopped", array.stopReason), ("Limits", limits),
+            ("Retry with", canRetry ? command("retry", shortID) : nil),
+        ]
+    }
+
+    /// One line for each parent, the awaited ones first.
+    var dependencyFields: [Field] {
+        let all = task.dependencies ?? []
+        let shown = (all.filter { !$0.met } + all.filter(\.met))
+            .prefix(isWide ? all.count : Self.dependenciesShownMax)
+        let lines = shown.map { dependency in
+            var text = "\(dependency.task) must \(dependency.awaitedEnd)"
+            if let path = dependency.upload {
+                text += " and gives \(path.isEmpty ? "its files" : path)"
+            }
+            let state = dependency.state.map { "it is \($0)" } ?? "this node does not know it"
+            return "\(text); \(dependency.met ? "done" : state)"
+        }
+        let rest = all.count > shown.count ? ["\(all.count - shown.count) more; see -o wide"] : []
+        return (lines + rest).map { ("After", $0) }
+    }
+
+    private var limits: String? {
+        guard let spec = task.spec?.array, let size = spec.chunk, let parallel = spec.maxParallel,
+            let failures = spec.maxFailures, let chunks = task.array?.chunks
+        else { return nil }
+        return
+            "\(chunks) \(chunks == 1 ? "chunk" : "chunks") of \(size), at most \(parallel) at once; "
+            + "stops at \(failures) failed \(failures == 1 ? "member" : "members")"
+    }
+}

@@ -1,0 +1,104 @@
+import ArgumentParser
+import ControlAPI
+import Model
+
+/// The flags of `client run` that make the task an array.
+struct ArrayArguments: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Run the command once for each index, such as 1-1000 or 0-90:10,95. Each member "
+                + "gets its index in MAGPIE_ARRAY_INDEX.", valueName: "indices"))
+    var array: String?
+    @Option(
+        help: ArgumentHelp(
+            "Run the command once for each line of a file, or of standard input with '-'. The "
+                + "line is in MAGPIE_ENTRY, and replaces each argument that is exactly {}. Blank "
+                + "lines are skipped. With --array, only those entries run, counted from 1.",
+            valueName: "file"))
+    var eachLine: String?
+    @Flag(
+        name: [.customShort("0"), .long],
+        help: "Separate the entries of --each-line by NUL bytes, as 'find -print0' writes them.")
+    var null = false
+    @Option(
+        help: ArgumentHelp(
+            "Run this many members in turn in one container, which is faster for short commands "
+                + "(default: 1).", valueName: "count"))
+    var chunk: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Run at most this many chunks at once (default: \(defaults.parallelMax)).",
+            valueName: "count"))
+    var maxParallel: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Start no more chunks once this many members have failed (default: "
+                + "\(defaults.failuresMax)).", valueName: "count"))
+    var maxFailures: Int?
+    @Flag(help: "Prefix each line of output with the member's entry or index, and a tab.")
+    var tag = false
+    @Flag(help: "Print the members' output in order of index, not in the order in which they end.")
+    var keepOrder = false
+
+    /// An array with the default limits.
+    static let defaults = ArraySpec(indices: MemberIndices(1...1))
+
+    /// Programs to which `{}` means something of its own.
+    private static let placeholderUsers: Set = ["find", "fd", "xargs", "parallel", "jq", "client"]
+
+    var isGiven: Bool { array != nil || eachLine != nil }
+
+    /// Sets what is known before the entries are read.
+    func read(into spec: inout SpecView, isDetached: Bool) throws {
+        func refuse(_ flags: KeyValuePairs<String, Bool>, _ cause: String) throws {
+            guard let (flag, _) = flags.first(where: \.value) else { return }
+            throw ClientFailure("run: \(flag) \(cause)", code: 125)
+        }
+        try refuse(["-0": null && eachLine == nil], "needs entries; add --each-line FILE")
+        guard isGiven else {
+            return try refuse(
+                [
+                    "--chunk": chunk != nil, "--max-parallel": maxParallel != nil,
+                    "--max-failures": maxFailures != nil, "--tag": tag, "--keep-order": keepOrder,
+                ], "needs an array; add --array INDICES or --each-line FILE")
+        }
+        try refuse(
+            ["--tag": tag && isDetached, "--keep-order": keepOrder && isDetached],
+            "cannot be combined with --detach; 'client logs --tag ID' prints the output in order")
+        spec.array = ArrayView(
+            indices: array ?? "1", chunk: chunk, maxParallel: maxParallel, maxFailures: maxFailures)
+    }
+
+    /// Reads the entries, if there are any, and makes them the members.
+    func readEntries(into spec: inout SpecView) throws -> EntryList? {
+        guard let eachLine else { return nil }
+        let entries = try EntryList(path: eachLine, isNulSeparated: null)
+        let picked = try array.map { try IndexRanges($0).indices }
+        if let wrong = [picked?.first, picked?.last].compactMap({ $0 })
+            .first(where: { $0 < 1 || $0 > entries.count })
+        {
+            throw InvalidInput(
+                "run: --array: there is no entry \(wrong); --each-line gave entries 1 to "
+                    + "\(entries.count)")
+        }
+        spec.array?.indices = array ?? "1-\(entries.count)"
+        return entries
+    }
+
+    /// Advice for a command in which `{}` is not replaced as its user may expect.
+    func hint(for command: [String]) -> String? {
+        let mark = ArrayEntries.placeholder
+        let names = command.compactMap { $0.fields(separatedBy: "/").last }
+        guard !names.contains(where: Self.placeholderUsers.contains) else { return nil }
+        guard eachLine != nil else {
+            guard command.contains(mark) else { return nil }
+            return "{} stays as it is without --each-line"
+                + (array == nil ? "" : "; a member's index is in $MAGPIE_ARRAY_INDEX")
+        }
+        guard let word = command.first(where: { $0 != mark && $0.contains(mark) }) else {
+            return nil
+        }
+        return "{} stays as it is in \(RunLine.quoted(word)), since only an argument that is "
+            + "exactly {} is replaced; use sh -c with \"$MAGPIE_ENTRY\" to build other words"
+    }
+}
