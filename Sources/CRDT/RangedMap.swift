@@ -71,6 +71,8 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
 
     /// How many keys there are.
     @inlinable public var count: Int { keyCount }
+    /// The highest key; `nil` when the map is empty.
+    @inlinable public var lastKey: Key? { chunks.last { !$0.keys.isEmpty }?.keys.last }
     /// The sum of all fingerprints.
     @inlinable public var fingerprint: UInt64 { sum }
 

@@ -7,6 +7,7 @@ package enum ClusterDecoders {
         ByteDecoder(ArraySummary.self),
         ByteDecoder(AttemptRow.self),
         ByteDecoder(BlobMessage.self),
+        ByteDecoder(CancelMessage.self),
         ByteDecoder(DotPage.self),
         ByteDecoder(ImageCatalog.Row.self),
         ByteDecoder(PushReach.self),

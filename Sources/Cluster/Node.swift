@@ -30,6 +30,7 @@ package struct Node: Sendable {
     // The local components.
     var scheduler: Scheduler
     var arrays: TaskArrays
+    var gate: StartGate
     var supervisor: ContainerSupervisor
     var lease: LeaseKeeper
     var writes: PendingWrites
@@ -77,12 +78,13 @@ package struct Node: Sendable {
         images = ImageReplica(node: id, restored: boot.image, seed: random.next(), at: now)
         scheduler = Scheduler(node: id, configuration: configuration)
         arrays = TaskArrays(node: id, configuration, table, at: now)
+        gate = StartGate(node: id, configuration)
         supervisor = ContainerSupervisor(inheriting: boot.containers, configuration)
         lease = LeaseKeeper(
             node: id, mayRunElsewhere: LockNode.isElsewhere(boot.image, boot.machine))
         writes = PendingWrites(ackWait: configuration.ackWait)
         queries = TaskQueries(node: id)
-        logs = LogService(node: id, copyCount: configuration.logCopies, at: now)
+        logs = LogService(node: id, copyCount: configuration.logCopies, table, at: now)
         lifecycle = Lifecycle(configuration: configuration, isBootstrapping: origin.isFounding)
         admin = ClusterAdmin(nodeName: configuration.name)
         warnings = OperatorWarnings(node: id, configuration: configuration, isCopy: isCopy)
@@ -91,7 +93,7 @@ package struct Node: Sendable {
         trees = TreeService(node: id, configuration, table, counter: queryCounter)
         features = FeatureGate(level: configuration.features, restored: boot.image)
         self.random = random
-        membership.requiredFeatures = trees.index.requiredFeatures
+        membership.requiredFeatures = min(trees.index.requiredFeatures, configuration.features)
     }
 
     /// Takes in one event; hands every effect to `emit`, in the order in which to perform them.
@@ -101,6 +103,9 @@ package struct Node: Sendable {
         startIfReady(at: now, emit: emit)
         if arrays.hasWork, !isSuspended { advanceArrays(at: now, emit: emit) }
         if scheduler.stealer.isPassNeeded { claimTasks(at: now, emit: emit) }
+        if gate.hasCloses, !isSuspended {
+            perform(gate.dueCloses(lock, table, membership, at: now), at: now, emit: emit)
+        }
         // Claims end in many ways; only here are all of them accounted for.
         if lifecycle.isHandingOver { continueLeaving(at: now, emit: emit) }
     }
@@ -184,6 +189,8 @@ package struct Node: Sendable {
         case .supervisor(let timer):
             supervisor.expired(timer, executionContext(at: now), table, membership)
         case .ackWaitEnded(let task): writes.ackWaitEnded(task, at: now)
+        case .bulkCancel(let number): writes.bulk.advance(number, table, at: now)
+        case .gate(let timer): gate.expired(timer, table, scheduler.stealer.ring, at: now)
         case .queries(let timer): queries.expired(timer, membership)
         case .logs(let timer): logs.expired(timer, table, membership, &queryCounter, at: now)
         case .trees(let timer): trees.expired(timer, at: now)
@@ -246,6 +253,7 @@ package struct Node: Sendable {
         scheduler.peersChanged(peers)
         table(.peers(peers), at: now, emit: emit)
         shareFeatures(peers, at: now, emit: emit)
+        perform(gate.start(table, scheduler.stealer.ring, at: now), at: now, emit: emit)
         for container in supervisor.beginAdoption() {
             let actions = supervisor.adopt(container, executionContext(at: now), table, membership)
             perform(actions, at: now, emit: emit)
@@ -275,7 +283,7 @@ package struct Node: Sendable {
     private mutating func claimTasks(at now: Instant, emit: (NodeEffect) -> Void) {
         let mayClaim =
             lifecycle.phase == .active && lease.allowsClaims && lock.mayAcquire
-            && lock.holdsLease(at: now)
+            && lock.holdsLease(at: now) && !gate.holds.pausesClaims
         guard
             var round = scheduler.beginRound(
                 mayClaim: mayClaim, supervisor, arrays, table, membership, clock.wall, at: now)

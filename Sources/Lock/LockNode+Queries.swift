@@ -16,9 +16,6 @@ extension LockNode {
     /// Whether the session holds a claim, as far as this node was told.
     package var hasClaims: Bool { client.hasClaims }
 
-    /// How many operations wait behind the request that is in flight.
-    package var queuedCount: Int { client.requests.waitingCount }
-
     /// How many of this node's operations the leader has yet to answer.
     package var pendingOperationCount: Int { client.requests.pendingCount }
 

@@ -158,11 +158,12 @@ import Testing
         let (image, id) = (ImageBench.digest([7]), ContainerID(task: task, token: .zero))
         var spec = FileCluster.spec(inputs: inputs)
         spec.rootfs = .image(try #require(ImageName("app")), image)
-        #expect(waits.add(id, for: spec).count == 2)
-        #expect(waits.arrived(.tree(inputs.digest)).isEmpty)
-        #expect(waits.arrived(.image(image)) == [id])
-        _ = waits.add(id, for: spec)
+        let stored = TreeRetention(timing: FileCluster.timing)
+        #expect(waits.add(id, for: spec, stored).count == 2)
+        #expect(waits.arrived(.tree(inputs.digest), stored).ready.isEmpty)
+        #expect(waits.arrived(.image(image), stored).ready == [id])
+        _ = waits.add(id, for: spec, stored)
         #expect(waits.failed(.image(image)) == [id])
-        #expect(waits.arrived(.tree(inputs.digest)).isEmpty)
+        #expect(waits.arrived(.tree(inputs.digest), stored).ready.isEmpty)
     }
 }

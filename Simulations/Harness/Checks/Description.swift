@@ -159,7 +159,7 @@ enum Description {
         case .token: "token"
         case .refused(let refusal): "refused (\(refusal.code)): \(refusal.message)"
         case .accepted, .log, .usage, .call, .joined, .evicted, .imageCopies, .treeCopies,
-            .treeHolders, .snapshot:
+            .treeHolders, .snapshot, .canceled:
             "\(reply)"
         }
     }

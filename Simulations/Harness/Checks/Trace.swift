@@ -194,6 +194,7 @@ package struct Trace {
         case .treeCopies(let copies): UInt64(copies) << 8 | 95
         case .treeHolders(let holders): UInt64(holders.count) << 8 | 96
         case .snapshot: 97
+        case .canceled(let tasks): UInt64(tasks.count) << 8 | 98
         case .refused: 45
         }
     }

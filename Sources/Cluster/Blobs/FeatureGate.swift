@@ -1,7 +1,7 @@
 import Gossip
 import Model
 
-/// Knows which members run a version without task files, and refuses the feature while there are any.
+/// Knows which members run an older version, and refuses the features that any of them lacks.
 ///
 /// Such a member would close and collect tasks that it does not understand. A dead one counts too,
 /// since it may return, unless an operator has forgotten it.
@@ -11,17 +11,20 @@ struct FeatureGate: Sendable {
     /// How many members a refusal names.
     private static let namesMax = 16
 
-    /// Whether this node has the feature itself.
-    let isEnabled: Bool
-    /// The members without it that have not left and were not evicted.
+    /// This node's own level.
+    private let level: FeatureLevel
+    /// The members below the current level that have not left and were not evicted.
     private var older: [MemberInfo] = []
+    /// The highest level that every member has.
+    private var commonLevel: FeatureLevel
     /// The incarnation at which each older member was forgotten; one that returns has a higher one.
     private var forgotten: [NodeID: UInt64] = [:]
-    /// The reachable peers that have the feature, in order of IDs.
+    /// The reachable peers that have `FeatureLevel.files`, in order of IDs.
     private(set) var peers: [NodeID] = []
 
     init(level: FeatureLevel, restored: DurableImage) {
-        isEnabled = level >= .files
+        self.level = level
+        commonLevel = level
         for row in restored[.identity] where row.key.first == FeatureGate.keyPrefix {
             guard
                 case .forgotten(let node, let incarnation)? = try? BlobMessage(decoding: row.value)
@@ -30,33 +33,46 @@ struct FeatureGate: Sendable {
         }
     }
 
-    /// Whether every member has the feature.
-    var isOpen: Bool { isEnabled && older.allSatisfy(isForgotten) }
+    /// Whether this node has `FeatureLevel.files`, and so speaks about trees and forgotten members.
+    var isEnabled: Bool { level >= .files }
 
-    /// Why tasks with files are refused; `nil` when they are not.
-    var refusal: Refusal? {
-        guard !isOpen else { return nil }
-        let names = older.filter { !isForgotten($0) }.map(\.name).sorted()
+    /// Whether every member has a level.
+    func isOpen(_ level: FeatureLevel) -> Bool { commonLevel >= level }
+
+    /// The reachable peers that have a level; none when this node lacks it.
+    func peers(with level: FeatureLevel) -> [NodeID] {
+        guard self.level >= level else { return [] }
+        let lacking = Set(older.filter { $0.metadata.features < level }.map(\.id))
+        return peers.filter { !lacking.contains($0) }
+    }
+
+    /// Why tasks that need a level are refused; `nil` when they are not.
+    func refusal(of level: FeatureLevel) -> Refusal? {
+        guard !isOpen(level) else { return nil }
+        let names = older.filter { $0.metadata.features < level && !isForgotten($0) }
+            .map(\.name).sorted()
+        let feature = level >= .arrays ? "arrays or tasks with dependencies" : "tasks with files"
         var list = names.prefix(FeatureGate.namesMax).joined(separator: ", ")
         if names.count > FeatureGate.namesMax {
             list += " and \(names.count - FeatureGate.namesMax) more"
         }
         return Refusal(
             .conflict,
-            "the cluster can't run tasks with files while some nodes have an older version: "
+            "the cluster can't run \(feature) while some nodes have an older version: "
                 + "\(list); upgrade them, or run `client nodes forget` for those that are gone "
                 + "permanently")
     }
 
     /// Reads the members, and tells peers that have come into reach whom an operator has forgotten.
     mutating func update(_ membership: Membership, reachable: [NodeID]) -> [Action] {
-        older = membership.members(below: .files).filter {
+        older = membership.members(below: .current).filter {
             $0.state != .left && $0.state != .evicted
         }
+        updateCommonLevel()
         guard isEnabled else { return [] }
         let former = peers
-        let olderIDs = Set(older.map(\.id))
-        peers = older.isEmpty ? reachable : reachable.filter { !olderIDs.contains($0) }
+        let lacking = Set(older.filter { $0.metadata.features < .files }.map(\.id))
+        peers = lacking.isEmpty ? reachable : reachable.filter { !lacking.contains($0) }
         let news = older.filter(isForgotten)
         guard !news.isEmpty else { return [] }
         return Set(peers).subtracting(former).sorted().flatMap { peer in
@@ -79,10 +95,15 @@ struct FeatureGate: Sendable {
         guard older.contains(where: { $0.id == node }), forgotten[node] ?? 0 < incarnation
         else { return [] }
         forgotten[node] = incarnation
+        updateCommonLevel()
         let row = DurableWrite.put(
             .identity, key: [FeatureGate.keyPrefix] + node.value.bytes,
             value: BlobMessage.forgotten(node, incarnation: incarnation).encoded)
         return [.persist([row], for: nil)]
+    }
+
+    private mutating func updateCommonLevel() {
+        commonLevel = older.filter { !isForgotten($0) }.map(\.metadata.features).reduce(level, min)
     }
 
     private func isForgotten(_ member: MemberInfo) -> Bool {

@@ -10,6 +10,13 @@ enum MissingInputs {
     /// The reason of an attempt whose inputs could not be fetched.
     static func text(_ cause: String) -> String { prefix + cause }
 
+    /// Says what a missing tree is to a task, unless it is the task's own inputs.
+    static func cause(_ cause: String, of tree: BlobDigest, in spec: TaskSpec) -> String {
+        if tree == spec.entries?.digest { return "the array's entries: \(cause)" }
+        let source = spec.files?.imports.first { $0.trees.contains(tree) }
+        return source.map { "the outputs of task \($0.parent): \(cause)" } ?? cause
+    }
+
     /// The reason with which the task fails.
     static func finalText(_ cause: String, after wait: Duration) -> String {
         "\(text(cause)); gave up after \(Int(wait.seconds)) s; submit the task again"

@@ -4,12 +4,14 @@ import Model
 struct TreeIndex: Sendable {
     /// What a tree is to a task.
     private enum Role: Sendable {
-        /// The inputs of a task that has not ended, or outputs whose close is pending.
+        /// The inputs or entries of a task that has not ended, or outputs whose close is pending.
         case pinned
         /// The inputs of a task that has ended.
         case inputs
-        /// Any other outputs or log.
-        case outputs
+        /// Any other outputs; they are pinned while an open task takes them as inputs.
+        case files
+        /// Any other log.
+        case log
     }
 
     private struct Reference: Equatable, Sendable {
@@ -33,74 +35,162 @@ struct TreeIndex: Sendable {
         var isOutput: Bool { outputCount > 0 }
     }
 
-    private var references: [TaskID: [Reference]] = [:]
+    /// The trees that one record names.
+    private struct Entry: Sendable {
+        /// The task or array whose trees they are.
+        let owner: TaskID
+        /// The record's number in that array, if it is a chunk.
+        let chunk: Int?
+        let references: [Reference]
+    }
+
+    private typealias Found = (reference: Reference, node: NodeID?, time: WallTime?)
+
+    private let mutation: NodeMutation?
+    private var entries: [TaskID: Entry] = [:]
+    /// The chunks and result pages that have an entry, by array.
+    private var parts: [TaskID: Set<TaskID>] = [:]
+    /// Collected chunks that keep their entries until their result page arrives, by array and number.
+    private var unpaged: [TaskID: [Int: TaskID]] = [:]
+    /// The tasks and arrays whose outputs an open task needs.
+    private var needed: Set<TaskID> = []
     private var tasksWithFiles: Set<TaskID> = []
+    private var arraysAndDependents: Set<TaskID> = []
     private(set) var uses: [BlobDigest: Use] = [:]
 
+    init(mutation: NodeMutation?) {
+        self.mutation = mutation
+    }
+
     /// The level that a node needs to understand every task in the table.
-    var requiredFeatures: FeatureLevel { tasksWithFiles.isEmpty ? .initial : .files }
+    var requiredFeatures: FeatureLevel {
+        guard arraysAndDependents.isEmpty else { return .arrays }
+        return tasksWithFiles.isEmpty ? .initial : .files
+    }
 
     subscript(tree: BlobDigest) -> Use? { uses[tree] }
 
-    /// Takes a task's current record; `nil` when it was collected.
+    // MARK: Events
+
+    /// Takes a record that has changed.
     ///
     /// - Returns: The trees that the table has begun or ceased to name.
-    mutating func update(_ task: TaskID, _ record: TaskRecord?) -> [BlobDigest] {
-        if record?.spec.files != nil {
-            tasksWithFiles.insert(task)
-        } else if record == nil {
-            tasksWithFiles.remove(task)
+    mutating func update(_ record: TaskRecord, _ table: TableReplica) -> [BlobDigest] {
+        let (task, spec) = (record.id, record.spec)
+        if spec.files != nil { tasksWithFiles.insert(task) }
+        if spec.array != nil || !spec.dependencies.isEmpty { arraysAndDependents.insert(task) }
+        var changed = name(TreeIndex.references(of: record), in: record)
+        guard case .results(let array, _) = spec.arrayRole, let chunks = unpaged[array] else {
+            return changed
         }
-        let found = record.map(TreeIndex.references) ?? []
-        let (old, new) = (references[task] ?? [], found.map(\.reference))
-        guard old != new else { return [] }
-        references[task] = new.isEmpty ? nil : new
-        var changed: [BlobDigest] = []
-        if let record {
-            let time = record.closed ?? record.submitted
-            for (reference, node) in found {
-                if uses[reference.tree] == nil { changed.append(reference.tree) }
-                var use = uses[reference.tree] ?? Use(time: time)
-                use.time = max(use.time, time)
-                use.likelyHolder = node ?? use.likelyHolder
-                uses[reference.tree] = use
-                count(reference, by: 1)
-            }
-        }
-        for reference in old {
-            count(reference, by: -1)
-            if uses[reference.tree] == nil { changed.append(reference.tree) }
+        let paged = chunks.filter { table.isPaged(ChunkID(array: array, number: $0.key)) }
+        for (number, chunk) in paged.sorted(by: { $0.key < $1.key }) {
+            unpaged[array]?[number] = nil
+            changed += release(chunk)
         }
         return changed
     }
 
-    private mutating func count(_ reference: Reference, by step: Int32) {
+    /// A record was collected; returns the trees that the table has ceased to name.
+    ///
+    /// Repair sends `collected` before records, so a chunk may go before the page with its result comes.
+    mutating func remove(_ task: TaskID, _ table: TableReplica) -> [BlobDigest] {
+        tasksWithFiles.remove(task)
+        arraysAndDependents.remove(task)
+        if let entry = entries[task], let number = entry.chunk, table.record(entry.owner) != nil,
+            entry.references.contains(where: { $0.role != .inputs }),
+            !table.isPaged(ChunkID(array: entry.owner, number: number)),
+            !mutation.isOn(.forgetsTreesOfUnpagedChunks)
+        {
+            unpaged[entry.owner, default: [:]][number] = task
+            return []
+        }
+        let chunks = unpaged.removeValue(forKey: task)?.values.sorted() ?? []
+        return ([task] + chunks).flatMap { release($0) }
+    }
+
+    /// Pins or unpins the outputs of a task, or of all chunks of an array; returns the pinned trees.
+    mutating func pinOutputs(of owner: TaskID, _ isNeeded: Bool) -> [BlobDigest] {
+        guard isNeeded != needed.contains(owner), !mutation.isOn(.evictsNeededOutputs) else {
+            return []
+        }
+        if isNeeded { needed.insert(owner) } else { needed.remove(owner) }
+        let trees = ([owner] + (parts[owner] ?? []).sorted()).flatMap { task in
+            (entries[task]?.references ?? []).filter { $0.role == .files }.map(\.tree)
+        }
+        for tree in trees { uses[tree]?.pinCount += isNeeded ? 1 : -1 }
+        return isNeeded ? trees : []
+    }
+
+    // MARK: Counting
+
+    private mutating func name(_ found: [Found], in record: TaskRecord) -> [BlobDigest] {
+        let (task, references) = (record.id, found.map(\.reference))
+        guard references != entries[task]?.references ?? [] else { return [] }
+        let owner = record.spec.owningArray ?? task
+        var changed: [BlobDigest] = []
+        for (reference, node, end) in found {
+            let time = end ?? record.closed ?? record.submitted
+            if uses[reference.tree] == nil { changed.append(reference.tree) }
+            var use = uses[reference.tree] ?? Use(time: time)
+            use.time = max(use.time, time)
+            use.likelyHolder = node ?? use.likelyHolder
+            uses[reference.tree] = use
+            count(reference, of: owner, by: 1)
+        }
+        changed += release(task)
+        guard !references.isEmpty else { return changed }
+        entries[task] = Entry(
+            owner: owner, chunk: record.spec.chunk?.number, references: references)
+        if owner != task { parts[owner, default: []].insert(task) }
+        return changed
+    }
+
+    private mutating func release(_ task: TaskID) -> [BlobDigest] {
+        guard let entry = entries.removeValue(forKey: task) else { return [] }
+        parts[entry.owner]?.remove(task)
+        if parts[entry.owner]?.isEmpty == true { parts[entry.owner] = nil }
+        return entry.references.compactMap { reference in
+            count(reference, of: entry.owner, by: -1)
+            return uses[reference.tree] == nil ? reference.tree : nil
+        }
+    }
+
+    private mutating func count(_ reference: Reference, of owner: TaskID, by step: Int32) {
         guard var use = uses[reference.tree] else { return }
+        let role = reference.role
         use.count += step
-        if reference.role == .pinned { use.pinCount += step }
-        if reference.role == .outputs { use.outputCount += step }
+        if role == .pinned || role == .files && needed.contains(owner) { use.pinCount += step }
+        if role == .files || role == .log { use.outputCount += step }
         uses[reference.tree] = use.count == 0 ? nil : use
     }
 
-    private static func references(of record: TaskRecord) -> [(reference: Reference, node: NodeID?)]
-    {
-        var found: [(reference: Reference, node: NodeID?)] = []
-        let (outcome, attempts) = (record.outcome, record.attempts)
-        if let inputs = record.spec.files?.inputs {
-            let reference = Reference(tree: inputs.digest, role: outcome == nil ? .pinned : .inputs)
-            found.append((reference, attempts.last { $0.started != nil }?.node))
-        }
-        func add(_ reason: String, _ role: Role, _ node: NodeID?) {
-            for tree in AttemptOutputs.split(reason).outputs.trees {
-                found.append((Reference(tree: tree.digest, role: role), node))
+    private static func references(of record: TaskRecord) -> [Found] {
+        var found: [Found] = []
+        func add(_ outputs: AttemptOutputs, isPending: Bool, _ node: NodeID?, _ time: WallTime?) {
+            for (tree, role) in [(outputs.files, Role.files), (outputs.log, .log)] {
+                guard let tree else { continue }
+                let reference = Reference(tree: tree.digest, role: isPending ? .pinned : role)
+                found.append((reference, node, time))
             }
+        }
+        if record.isResultPage {
+            for (_, result) in record.results.entries {
+                add(result.outputs, isPending: false, result.node, result.ended)
+            }
+            return found
+        }
+        let (outcome, attempts) = (record.outcome, record.attempts)
+        for tree in record.spec.submittedTrees {
+            let reference = Reference(tree: tree, role: outcome == nil ? .pinned : .inputs)
+            found.append((reference, attempts.last { $0.started != nil }?.node, nil))
         }
         for row in attempts where row.phase.isTerminal {
             let isPending = outcome == nil && row.token == attempts.last?.token
-            add(row.reason, isPending ? .pinned : .outputs, row.node)
+            add(row.outputs, isPending: isPending, row.node, nil)
         }
         if let outcome, outcome.reason != attempts.last?.reason {
-            add(outcome.reason, .outputs, nil)
+            add(AttemptOutputs.split(outcome.reason).outputs, isPending: false, nil, nil)
         }
         return found
     }

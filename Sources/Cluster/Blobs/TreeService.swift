@@ -15,6 +15,8 @@ struct TreeService: Sendable {
         case locate(BlobDigest, for: TreeSearches.Owner)
         /// Remember that a peer has just made a tree that no task names.
         case hint(BlobDigest, holder: NodeID)
+        /// Keep the outputs of a task or array from being evicted, or stop doing so.
+        case pinOutputs(of: TaskID, Bool)
         case findSources(BlobDigest, excluding: [NodeID])
         case check([BlobDigest])
         case found(TreeSearches.Findings)
@@ -35,7 +37,7 @@ struct TreeService: Sendable {
     private static let hintsMax = 64
 
     private let mutation: NodeMutation?
-    private(set) var index = TreeIndex()
+    private(set) var index: TreeIndex
     private(set) var stored: TreeRetention
     private(set) var fetches = TreeFetches()
     private(set) var searches = TreeSearches()
@@ -56,12 +58,13 @@ struct TreeService: Sendable {
     ) {
         let timing = BlobTiming(profile: configuration.profile)
         mutation = configuration.mutation
+        index = TreeIndex(mutation: mutation)
         stored = TreeRetention(timing: timing)
         copies = TreeCopies(timing: timing)
         repair = TreeRepair(timing: timing)
         snapshots = Snapshots(node: node, timing: timing)
         self.counter = counter
-        for record in table.records { _ = index.update(record.id, record) }
+        for record in table.records { _ = index.update(record, table) }
     }
 
     // MARK: The rest of the node
@@ -78,6 +81,8 @@ struct TreeService: Sendable {
         case .hint(let tree, let holder):
             hints = hints.suffix(TreeService.hintsMax - 1) + [(tree, holder)]
             return []
+        case .pinOutputs(let task, let isNeeded):
+            return index.pinOutputs(of: task, isNeeded).flatMap { watch($0, at: now) }
         case .findSources(let tree, let tried):
             return search([tree], for: .fetch, excluding: tried, at: now)
         case .check(let trees): return search(trees, for: .repair, at: now)
@@ -87,9 +92,10 @@ struct TreeService: Sendable {
         }
     }
 
-    /// A task's record has changed; it is `nil` when the task was collected.
-    mutating func taskChanged(_ task: TaskID, _ record: TaskRecord?, at now: Instant) -> [Action] {
-        index.update(task, record).flatMap { tree in
+    /// A task's record has changed, or was collected.
+    mutating func taskChanged(_ task: TaskID, _ table: TableReplica, at now: Instant) -> [Action] {
+        let trees = table.record(task).map { index.update($0, table) } ?? index.remove(task, table)
+        return trees.flatMap { tree in
             stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)
         }
     }

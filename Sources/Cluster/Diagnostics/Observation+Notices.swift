@@ -14,8 +14,8 @@ extension Observation {
     static func olderJoinerRefused(_ name: String) -> Observation {
         .notice(
             .warning,
-            "node \(name) may not join: it runs an older version, and the cluster has tasks with "
-                + "files; upgrade that node, then join again")
+            "node \(name) may not join: it runs an older version, and the cluster has tasks that "
+                + "it does not support; upgrade that node, then join again")
     }
 
     static func damagedRows(_ count: Int) -> Observation {

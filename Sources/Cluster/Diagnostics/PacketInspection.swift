@@ -16,6 +16,7 @@ package enum PacketInspection {
         case .image(let bytes): return "image, \(bytes.count) bytes"
         case .blobs(let bytes):
             return (try? BlobMessage(decoding: Array(bytes))).map { "blobs \($0)" } ?? "unreadable"
+        case .cancel(let bytes): return "bulk cancel, \(bytes.count) bytes"
         case .logQuery(let query): return "log query of \(query.container)"
         case .logAnswer(let read, _): return "log answer \(read.value)"
         case .logCopy(let id, let chunk):

@@ -15,6 +15,8 @@ struct PlacementReport {
     let quorumLoss: QuorumLoss?
     /// See `StatusReport.absentHolder`.
     let absentHolder: String?
+    /// See `DependencyReport.obstacle`.
+    let awaitedParents: String?
     let isLeaseHeld: Bool
     /// How many of this node's containers are stuck in creation.
     let stuckCount: Int
@@ -57,8 +59,9 @@ struct PlacementReport {
         let obstacle =
             ineligibility(of: member).map { "the node \($0)" } ?? missingImage(on: member.id)
             ?? MissingInputs.obstacle(to: record)
-        if let quorumLoss {
-            return obstacle.map { "\(quorumLoss); also, \($0)" } ?? quorumLoss.description
+        let common = [awaitedParents, quorumLoss?.description].compactMap { $0 }
+        if !common.isEmpty {
+            return (common + [obstacle].compactMap { $0 }).joined(separator: "; also, ")
         }
         if let obstacle { return obstacle }
         let isLocal = member.id == node
@@ -100,7 +103,11 @@ struct PlacementReport {
         }
         var needs: [String] = []
         if case .image(let name, _) = record.spec.rootfs { needs.append("the image \(name)") }
-        if record.spec.files?.inputs != nil { needs.append("the input files") }
+        if record.spec.files?.inputs != nil
+            || record.spec.dependencies.contains(where: { $0.upload != nil })
+        {
+            needs.append("the input files")
+        }
         guard record.state == .claimed, !needs.isEmpty else { return "the node has the task" }
         guard let missing = missingImage(on: holder) ?? MissingInputs.obstacle(to: record) else {
             return "the node has the task, and is fetching or unpacking "

@@ -7,7 +7,7 @@ struct Claim: Sendable {
     /// The session that claimed the task; the attempt's row is keyed by it.
     let session: SessionID
     /// What the task asked for.
-    let spec: TaskSpec
+    var spec: TaskSpec
     /// The number of this attempt.
     let count: AttemptCount
 }
@@ -27,7 +27,7 @@ struct Allocation: Sendable {
         case ended
     }
 
-    let claim: Claim
+    var claim: Claim
     /// When the claim was granted.
     let claimed: WallTime
     /// The machine's count of pressure reports when the task's resources were reserved.
@@ -53,6 +53,8 @@ struct Allocation: Sendable {
     var note = ""
     /// What the container's processes consumed, once that is known.
     var usage: ResourceUsage?
+    /// How long unpacking its parents' outputs may take.
+    var importTime = Duration.zero
 
     /// How many signals are queued for a program; more are dropped.
     static let signalsMax = 8
@@ -62,6 +64,12 @@ struct Allocation: Sendable {
 
     /// Whether the container must end when the node's lease does.
     var isLeaseBound: Bool { spec.onPartition == .rerun }
+
+    /// Adds its parents' outputs to the task's inputs.
+    mutating func take(_ outputs: ParentOutputs) {
+        claim.spec.files?.imports = outputs.imports
+        importTime = outputs.unpackTime
+    }
 
     /// Whether the task runs again if this attempt ends in this way.
     func runsAgain(after end: AttemptEnd) -> Bool { spec.runsAgain(after: end, claim.count) }

@@ -45,7 +45,8 @@ struct AttemptEndings: Sendable {
         let isReported = !reported.isEmpty || row.map { $0.phase > .lost } ?? false
         guard failure == nil, allocation.phase != .creating, !isReported,
             allocation.endCause != .forfeited,
-            spec.files != nil || context.storesLogs
+            // A chunk's row is collected early, and its outcome must say what became of its log.
+            spec.files != nil || spec.chunk != nil || context.storesLogs
         else { return report(allocation, exit, reason: failure ?? "", reported, context) }
         var allocation = allocation
         allocation.ended = min(allocation.ended ?? context.wallTime, context.wallTime)
@@ -83,6 +84,7 @@ struct AttemptEndings: Sendable {
     mutating func storeOverdue(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
         guard case .storing(let allocation, _) = steps[id] else { return [] }
         var outputs = AttemptOutputs()
+        outputs.isLogUnstored = allocation.spec.chunk != nil
         if allocation.spec.files != nil, allocation.endCause != .handedBack {
             outputs.failure = AttemptReason.storeTimedOut(after: timing.storeWait)
         }

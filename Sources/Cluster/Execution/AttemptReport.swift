@@ -83,6 +83,15 @@ struct AttemptReport {
         close(.failed, exit: ExitStatus(code: 125), reason: reason)
     }
 
+    /// The program can't start, because it would lack some of its parents' outputs.
+    func lacks(_ failure: ParentOutputs.Failure) -> Ending {
+        switch failure {
+        case .unknown(let cause):
+            neverRan(reason: MissingInputs.text(cause), backoff: RestartBackoff.delayMin)
+        case .unstored(let reason): cannotRun(reason: reason)
+        }
+    }
+
     // MARK: Endings
 
     private func succeeded(_ exit: ExitStatus) -> Ending {

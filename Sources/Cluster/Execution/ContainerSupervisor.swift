@@ -39,7 +39,7 @@ struct ContainerSupervisor: Sendable {
         _ command: Command, _ context: ExecutionContext, _ table: TableReplica
     ) -> [Action] {
         switch command {
-        case .run(let claim): run(claim, context)
+        case .run(let claim): run(claim, context, table)
         case .end(let id, let cause): end(id, because: cause, context, table)
         case .forfeit(let id): endings.forfeit(id, table) ?? forfeit(id, context, table)
         case .signal(let id, let signal): send(signal, to: id)
@@ -94,8 +94,9 @@ struct ContainerSupervisor: Sendable {
     }
 
     /// Creates the containers that waited only for this image or tree.
-    mutating func arrived(_ root: BlobRoot, at now: Instant) -> [Action] {
-        waits.arrived(root).flatMap { create($0, at: now) }
+    mutating func arrived(_ root: BlobRoot, _ stored: TreeRetention, at now: Instant) -> [Action] {
+        let (ready, requests) = waits.arrived(root, stored)
+        return ready.flatMap { create($0, at: now) } + requests
     }
 
     /// Ends the waits for an image that can't be fetched; returns the containers that waited.
@@ -109,6 +110,7 @@ struct ContainerSupervisor: Sendable {
         waits.failed(.tree(tree)).flatMap { id -> [Action] in
             guard let allocation = live(id) else { return [] }
             let released = markEnded(allocation)
+            let cause = MissingInputs.cause(cause, of: tree, in: allocation.spec)
             let waited = MissingInputs.timeWaited(before: id.token, of: table.record(id.task))
             guard waited >= inputsWait else {
                 let reason = MissingInputs.text(cause)
@@ -181,12 +183,20 @@ struct ContainerSupervisor: Sendable {
 
     // MARK: Starting
 
-    private mutating func run(_ claim: Claim, _ context: ExecutionContext) -> [Action] {
-        let allocation = Allocation(
+    private mutating func run(
+        _ claim: Claim, _ context: ExecutionContext, _ table: TableReplica
+    ) -> [Action] {
+        var allocation = Allocation(
             claim: claim, claimed: context.wallTime, pressureReports: context.pressureReports,
             phase: .creating)
+        do {
+            allocation.take(try ParentOutputs(for: claim.spec, table, mutation: mutation))
+        } catch {
+            let report = AttemptReport(allocation, context)
+            return [add(allocation), markEnded(allocation)] + report.lacks(error).actions
+        }
         let actions = [add(allocation)] + AttemptReport(allocation, context).claimed()
-        let requests = waits.add(claim.id, for: claim.spec)
+        let requests = waits.add(claim.id, for: allocation.spec, context.storedTrees)
         return actions + (requests.isEmpty ? create(claim.id, at: context.now) : requests)
     }
 
@@ -197,11 +207,11 @@ struct ContainerSupervisor: Sendable {
     }
 
     private mutating func create(_ id: ContainerID, at now: Instant) -> [Action] {
-        guard let spec = allocations[id]?.spec else { return [] }
+        guard let allocation = allocations[id] else { return [] }
         allocations[id]?.isCreateRequested = true
         return [
-            .timer(.supervisor(.creationOverdue(id)), due: now + spec.creationTimeMax),
-            .container(id, .create(spec)),
+            .timer(.supervisor(.creationOverdue(id)), due: now + allocation.creationTimeMax),
+            .container(id, .create(allocation.spec)),
         ]
     }
 
@@ -344,7 +354,7 @@ struct ContainerSupervisor: Sendable {
         var actions = allocation.spec.files == nil ? [] : kill(id, because: .forfeited)
         var reason = AttemptReason.endedDuringCreation
         if allocation.endCause == nil {
-            reason = AttemptReason.creationTimedOut(after: allocation.spec.creationTimeMax)
+            reason = AttemptReason.creationTimedOut(after: allocation.creationTimeMax)
             actions.append(.notice(.warning, "task \(id.task): \(reason)"))
         }
         // The task's own image or volume may be the cause, so other tasks go on.
@@ -385,7 +395,8 @@ struct ContainerSupervisor: Sendable {
         }
         let backoff = RestartBackoff.delay(afterFailedCreation: id.token, of: table.record(id.task))
         let actions = report.neverRan(reason: reason, backoff: backoff).actions
-        guard allocation.isCreateRequested || allocation.spec.files != nil else { return actions }
+        let hasFiles = allocation.spec.files != nil || allocation.spec.entries != nil
+        guard allocation.isCreateRequested || hasFiles else { return actions }
         // A node that creates no containers stays the least loaded one, and would get the same
         // task again after each backoff.
         if Eligibility.anyPeerMayRun(allocation.spec, membership) {
@@ -440,51 +451,16 @@ struct ContainerSupervisor: Sendable {
         _ container: AdoptedContainer, _ context: ExecutionContext, _ table: TableReplica,
         _ membership: Membership
     ) -> [Action] {
-        let id = container.id
-        guard let record = table.record(id.task), record.outcome == nil,
-            let row = record.attempts.last(where: {
-                $0.token == id.token && $0.node == context.node
-            })
-        else { return inherited.discard(container) }
-        var allocation = Allocation(adopting: container, row, record.spec, context)
-        switch container.state {
-        case .started where allocation.endCause != .forfeited:
-            return resume(allocation, age: container.age, row, record, context, table)
-        case .created, .started, .noted, .used, .stopped:
-            // A container that was created and never started is no attempt.
-            if container.state == .created { allocation.phase = .creating }
-            let cause = allocation.endCause ?? .handedBack
-            allocation.endCause = cause
-            return [add(allocation)] + kill(id, because: cause)
-        case .exited, .failed, .vanished, .declined:
-            return [add(allocation)] + handle(container.state, of: id, context, table, membership)
+        switch Adoption(of: container, context, table) {
+        case .discard: return inherited.discard(container)
+        case .resume(let allocation, let actions):
+            // The earlier daemon may have died before it sent the stop signal.
+            return [add(allocation)] + actions + stopIfDecided(allocation, context, table)
+        case .kill(let allocation, let cause):
+            return [add(allocation)] + kill(allocation.id, because: cause)
+        case .ended(let allocation):
+            return [add(allocation)]
+                + handle(container.state, of: allocation.id, context, table, membership)
         }
-    }
-
-    /// Goes on supervising a program that is still running.
-    private mutating func resume(
-        _ allocation: Allocation, age: Duration?, _ row: AttemptRow, _ record: TaskRecord,
-        _ context: ExecutionContext, _ table: TableReplica
-    ) -> [Action] {
-        let id = allocation.id
-        var allocation = allocation
-        // The wall clock may have been set since the start, so it is the last resort.
-        let runTime = max(age ?? allocation.started.map { context.wallTime - $0 } ?? .zero, .zero)
-        var actions: [Action]
-        if row.phase < .running {
-            // The daemon ended before it could report the start.
-            allocation.started = context.wallTime + (.zero - runTime)
-            actions = [add(allocation)] + AttemptReport(allocation, context).running()
-        } else {
-            actions = [add(allocation), .replicateLog(id)]
-        }
-        // The earlier daemon may have died before it sent the stop signal.
-        if allocation.endCause != nil { return actions + stopIfDecided(allocation, context, table) }
-        if let timeout = allocation.spec.timeout {
-            let due = context.now + timeout - min(runTime, timeout)
-            actions.append(.timer(.supervisor(.timedOut(id)), due: due))
-        }
-        if record.isCancelRequested { actions.append(.supervisor(.end(id, because: .canceled))) }
-        return actions
     }
 }

@@ -1,45 +1,55 @@
 import Model
 
-/// The containers that can't be created until their image and their inputs are on this node.
+/// The containers that can't be created until their image and all their input trees are on this node.
 struct CreationWaits: Sendable {
-    private var waiting: [BlobRoot: Set<ContainerID>] = [:]
-    private var lacking: [ContainerID: [BlobRoot]] = [:]
+    private struct Wait: Sendable {
+        /// What was asked for and has not arrived.
+        var lacking: [BlobRoot] = []
+        /// The trees that have not been asked for yet.
+        var unasked: ArraySlice<BlobDigest>
+    }
 
-    /// Starts a container's wait, and asks for all that it needs at once; empty when it needs nothing.
-    mutating func add(_ id: ContainerID, for spec: TaskSpec) -> [Action] {
+    /// How many images and trees one container asks for at a time; an array may leave thousands.
+    static let requestsMax = 2 * FetchQueue.activeMax
+
+    private var waiting: [BlobRoot: Set<ContainerID>] = [:]
+    private var waits: [ContainerID: Wait] = [:]
+
+    /// Starts a container's wait; returns the first requests, or none when it lacks nothing.
+    mutating func add(_ id: ContainerID, for spec: TaskSpec, _ stored: TreeRetention) -> [Action] {
+        var wait = Wait(unasked: spec.inputTrees[...])
         var requests: [Action] = []
         if let image = spec.rootfs.imageDigest {
-            add(id, for: .image(image))
+            waiting[.image(image), default: []].insert(id)
+            wait.lacking.append(.image(image))
             requests.append(.images(.need(image)))
         }
-        if let inputs = spec.files?.inputs?.digest {
-            add(id, for: .tree(inputs))
-            requests.append(.trees(.need(inputs)))
-        }
-        return requests
+        return requests + ask(id, wait, stored)
     }
 
     /// Ends one container's wait; returns whether it was waiting.
     @discardableResult
     mutating func remove(_ id: ContainerID) -> Bool {
-        guard let roots = lacking.removeValue(forKey: id) else { return false }
-        for root in roots {
+        guard let wait = waits.removeValue(forKey: id) else { return false }
+        for root in wait.lacking {
             waiting[root]?.remove(id)
             if waiting[root]?.isEmpty == true { waiting[root] = nil }
         }
         return true
     }
 
-    /// An image or a tree is here; returns the containers that lack nothing else, in order.
-    mutating func arrived(_ root: BlobRoot) -> [ContainerID] {
-        var ready: [ContainerID] = []
+    /// An image or a tree is here; returns the containers that lack nothing else, and new requests.
+    mutating func arrived(
+        _ root: BlobRoot, _ stored: TreeRetention
+    ) -> (ready: [ContainerID], requests: [Action]) {
+        var (ready, requests): ([ContainerID], [Action]) = ([], [])
         for id in (waiting.removeValue(forKey: root) ?? []).sorted() {
-            lacking[id]?.removeAll { $0 == root }
-            guard lacking[id]?.isEmpty == true else { continue }
-            lacking[id] = nil
-            ready.append(id)
+            guard var wait = waits.removeValue(forKey: id) else { continue }
+            wait.lacking.removeAll { $0 == root }
+            requests += ask(id, wait, stored)
+            if waits[id] == nil { ready.append(id) }
         }
-        return ready
+        return (ready, requests)
     }
 
     /// An image or a tree can't be fetched; ends the waits for it, and returns the containers in order.
@@ -49,18 +59,43 @@ struct CreationWaits: Sendable {
         return containers
     }
 
-    private mutating func add(_ id: ContainerID, for root: BlobRoot) {
-        waiting[root, default: []].insert(id)
-        lacking[id, default: []].append(root)
+    /// Skips the trees that are here: their arrival would be reported at once, by recursion.
+    private mutating func ask(_ id: ContainerID, _ wait: Wait, _ stored: TreeRetention) -> [Action]
+    {
+        var (wait, requests): (Wait, [Action]) = (wait, [])
+        while wait.lacking.count < CreationWaits.requestsMax, let tree = wait.unasked.popFirst() {
+            guard stored[tree] == nil, waiting[.tree(tree), default: []].insert(id).inserted
+            else { continue }
+            wait.lacking.append(.tree(tree))
+            requests.append(.trees(.need(tree)))
+        }
+        if !wait.lacking.isEmpty { waits[id] = wait }
+        return requests
     }
 }
 
 extension TaskSpec {
-    /// How long creating the task's container may take.
-    ///
-    /// Its inputs add the time that a slow disk needs: 4 MiB or 100 entries a second, up to a day.
+    /// The entries of an array, or of a chunk's array.
+    var entries: FileTree? { array?.entries ?? chunk?.entries }
+
+    /// The trees that come with the task's submission.
+    var submittedTrees: [BlobDigest] { [files?.inputs, entries].compactMap { $0?.digest } }
+
+    /// All trees that the task's container is made from.
+    var inputTrees: [BlobDigest] { submittedTrees + (files?.imports.flatMap(\.trees) ?? []) }
+}
+
+extension FileTree {
+    /// The time that a slow disk needs to unpack the tree: 4 MiB or 100 entries a second, up to a day.
+    var unpackTime: Duration {
+        .milliseconds(min(sizeBytes >> 22, 86_400) * 1_000 + min(entryCount, 8_640_000) * 10)
+    }
+}
+
+extension Allocation {
+    /// How long creating the container may take; its files add up to a day.
     var creationTimeMax: Duration {
-        let seconds = files?.inputs.map { $0.sizeBytes >> 22 + $0.entryCount / 100 } ?? 0
-        return ContainerSupervisor.creationTimeMax + .seconds(min(seconds, 86_400))
+        let unpackTime = importTime + (spec.files?.inputs?.unpackTime ?? .zero)
+        return ContainerSupervisor.creationTimeMax + min(unpackTime, .seconds(86_400))
     }
 }

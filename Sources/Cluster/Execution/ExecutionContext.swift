@@ -13,6 +13,8 @@ struct ExecutionContext {
     let pressureReports: Int
     /// Whether every member can handle logs that are stored as file trees.
     let storesLogs: Bool
+    /// The file trees on this node's disk.
+    let storedTrees: TreeRetention
 
     var wallTime: WallTime { clock.time(at: now) }
 }

@@ -10,17 +10,37 @@ struct LogRead: Sendable {
     let start: LogStart
     /// Whether the holder has answered that it has no such log.
     var isOriginalGone = false
+    /// The chunk that the attempt belongs to, whose row may be gone.
+    var chunk: ChunkID?
+
+    /// Whose log it is, for messages; users do not know the IDs of chunks.
+    var subject: String {
+        chunk.map { "chunk \($0.number) of array \($0.array)" } ?? "\(container.task)"
+    }
+
+    /// The task's record, or what is left of it.
+    private func record(_ table: TableReplica) -> TaskRecord? {
+        chunk.flatMap { table.chunk($0) } ?? table.record(container.task)
+    }
+
+    private func row(_ table: TableReplica) -> AttemptRow? {
+        record(table)?.attempts.last { $0.token == container.token }
+    }
 
     /// The file tree with the whole log, once the attempt has ended and stored one.
     func storedLog(_ table: TableReplica) -> BlobDigest? {
-        table.attempt(container)?.outputs.log?.digest
+        record(table)?.outputs(of: container.token).log?.digest
     }
 
     /// The reply when the original was read; the chunk is `nil` when there is no such log.
     func reply(original chunk: LogChunk?, _ table: TableReplica) -> NodeReply {
         if let chunk { return .log(chunk, attempt: container.token) }
-        guard let row = table.attempt(container), row.started == nil else {
-            return .refused(Refusal(.notFound, "the output of \(container.task) was removed"))
+        if record(table)?.isLogEmpty(of: container.token) == true {
+            let empty = LogChunk(entries: [], next: start.fallback, isEnd: true)
+            return .log(empty, attempt: container.token)
+        }
+        guard let row = row(table), row.started == nil else {
+            return .refused(Refusal(.notFound, "the output of \(subject) was removed"))
         }
         // The program never ran, or has not started yet, so it has written nothing.
         let empty = LogChunk(entries: [], next: start.fallback, isEnd: row.phase.isTerminal)
@@ -39,7 +59,7 @@ struct LogRead: Sendable {
             return .refused(
                 Refusal(
                     .unavailable,
-                    "the output of \(container.task) is on node "
+                    "the output of \(subject) is on node "
                         + "\(membership.displayName(of: holder)), which does not answer, and no "
                         + "reachable node has a copy of this part; try again when that node is back"
                 ))
@@ -49,10 +69,31 @@ struct LogRead: Sendable {
         if chunk.entries.isEmpty, !chunk.isEnd {
             chunk.isEnd = true
             // A lost attempt has no more output to offer; one that ended may have written more.
-            let phase = table.attempt(container)?.phase
+            let phase = row(table)?.phase
             chunk.isCut = phase == .complete || phase == .failed
         }
         return .log(chunk, attempt: container.token)
+    }
+}
+
+extension LogRead {
+    /// Prepares the read of an attempt, or of the newest one; `nil` when there is no such attempt.
+    init?(
+        of record: TaskRecord, attempt: FencingToken?, from start: LogStart, for request: RequestID
+    ) {
+        let row = record.attempts.last { attempt == nil || $0.token == attempt }
+        var (token, holder) = (row?.token, row?.node)
+        // The lock may report a close before the row of its attempt arrives.
+        if let closing = record.close?.token, closing != token, attempt ?? closing == closing,
+            let log = record.outputs(of: closing).log, log != row?.outputs.log
+        {
+            (token, holder) = (closing, nil)
+        }
+        guard let token else { return nil }
+        self.init(
+            request: request, container: ContainerID(task: record.id, token: token),
+            holder: holder ?? .none, start: start, isOriginalGone: holder == nil,
+            chunk: record.spec.chunk.map { ChunkID(array: $0.array, number: $0.number) })
     }
 }
 

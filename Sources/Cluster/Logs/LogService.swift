@@ -47,11 +47,13 @@ struct LogService: Sendable {
     private var copier: LogCopier
     /// The reads of local logs that feed the copier.
     private var copierReads: [LogReadID: ContainerID] = [:]
+    private var unstored = UnstoredLogs()
 
-    init(node: NodeID, copyCount: Int, at now: Instant) {
+    init(node: NodeID, copyCount: Int, _ table: TableReplica, at now: Instant) {
         self.node = node
         self.copyCount = copyCount
         copier = LogCopier(at: now)
+        for record in table.records { unstored.update(record) }
     }
 
     /// How many reads for clients and peers are in flight.
@@ -61,32 +63,37 @@ struct LogService: Sendable {
 
     /// Reads the log of one attempt for a client; of the newest, when none is named.
     mutating func read(
-        _ task: TaskID, attempt: FencingToken?, from start: LogStart, waitAtMost: Duration,
+        _ subject: LogSubject, attempt: FencingToken?, from start: LogStart, waitAtMost: Duration,
         for request: RequestID, _ table: TableReplica, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
     ) throws(Refusal) -> [Action] {
-        guard let record = table.record(task) else { throw .noSuchTask(task) }
-        guard let row = record.attempts.last(where: { attempt == nil || $0.token == attempt })
-        else {
-            let empty = LogChunk(entries: [], next: start.fallback, isEnd: record.state.isTerminal)
+        let (record, hasEnded) = try subject.record(in: table)
+        guard var read = LogRead(of: record, attempt: attempt, from: start, for: request) else {
+            let empty = LogChunk(entries: [], next: start.fallback, isEnd: hasEnded)
             return [.reply(request, .log(empty, attempt: nil))]
+        }
+        let (container, holder) = (read.container, read.holder)
+        if record.isLogEmpty(of: container.token) {
+            return [.reply(request, read.reply(original: nil, table))]
         }
         guard !queries.isFull else {
             throw Refusal(.overloaded, "too many logs are being read; try again later")
         }
-        let container = ContainerID(task: task, token: row.token)
-        let read = LogRead(request: request, container: container, holder: row.node, start: start)
-        guard row.node == node || membership.isReachable(row.node) else {
+        // The original of a stored log is deleted with the chunk's row.
+        if table.record(record.id) == nil, read.storedLog(table) != nil {
+            read.isOriginalGone = true
+        }
+        guard !read.isOriginalGone, holder == node || membership.isReachable(holder) else {
             return readStored(read, table, membership, &counter, at: now)
         }
         let wait = min(max(waitAtMost, .zero), PeerMessage.waitMax)
         let id = queries.add(.client(.original(read)), &counter)
-        if row.node == node { return [.emit(.readLog(id, container, start, waitAtMost: wait))] }
+        if holder == node { return [.emit(.readLog(id, container, start, waitAtMost: wait))] }
         let query = PeerMessage.LogQuery(
             read: id, container: container, start: start, waitAtMost: wait)
         return [
             .timer(.logs(.readUnanswered(id)), due: now + wait + LogService.answerWait),
-            .send(.logQuery(query), to: row.node),
+            .send(.logQuery(query), to: holder),
         ]
     }
 
@@ -201,10 +208,17 @@ struct LogService: Sendable {
         return resumed + running.flatMap { replicate($0, at: now) }
     }
 
-    /// Deletes an attempt's log, and any copy that this node keeps of it.
-    mutating func remove(_ container: ContainerID) -> [Action] {
-        copier.remove(container)
-        return [.container(container, .removeLog), .emit(.logCopy(container, .remove))]
+    /// A task's record has changed.
+    mutating func taskChanged(_ record: TaskRecord) { unstored.update(record) }
+
+    /// Deletes the logs of a collected task, and any copies that this node keeps of them.
+    mutating func collected(
+        _ task: TaskID, attempts: [FencingToken], _ table: TableReplica
+    ) -> [Action] {
+        unstored.collected(task, attempts: attempts, table).flatMap { container -> [Action] in
+            copier.remove(container)
+            return [.container(container, .removeLog), .emit(.logCopy(container, .remove))]
+        }
     }
 
     // MARK: Reading
@@ -241,7 +255,7 @@ struct LogService: Sendable {
     ) -> [Action] {
         if let tree = read.storedLog(table) { awaitingTree[tree]?.removeAll { $0 == id } }
         let text =
-            "the log of \(read.container.task) is still being fetched from another node; try again"
+            "the log of \(read.subject) is still being fetched from another node; try again"
         return [.refuse(read.request, Refusal(.unavailable, text))]
     }
 

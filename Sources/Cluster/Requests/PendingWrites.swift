@@ -23,10 +23,12 @@ struct PendingWrites: Sendable {
     private let ackWait: Duration
     private var submissions: [TaskID: [PendingSubmission]] = [:]
     /// Submissions that are not in the table yet, because their inputs are being copied.
-    private var held: [RequestID: Submission] = [:]
+    private var held: [RequestID: (submission: Submission, treesLeft: Int)] = [:]
     private var cancels: [TaskID: [RequestID]] = [:]
     /// Cancels that the local disk refused, and that no peer has stored yet.
     private var unstoredCancels: Set<TaskID> = []
+    /// The cancels by filter.
+    var bulk = BulkCancels()
 
     init(ackWait: Duration) {
         self.ackWait = ackWait
@@ -63,12 +65,17 @@ struct PendingWrites: Sendable {
 
     /// Keeps a submission while its inputs are copied; `TreeService` bounds how many there are.
     mutating func hold(_ submission: Submission, for request: RequestID) {
-        held[request] = submission
+        held[request] = (submission, submission.spec.submittedTrees.count)
     }
 
-    /// Returns a submission that was kept, once.
-    mutating func takeHeld(_ request: RequestID) -> Submission? {
-        held.removeValue(forKey: request)
+    /// One of a kept submission's trees is on so many disks; returns the submission after the last.
+    mutating func treeCopied(for request: RequestID, copies: Int) -> Submission? {
+        guard var (submission, treesLeft) = held.removeValue(forKey: request) else { return nil }
+        submission.inputCopies = min(submission.inputCopies ?? copies, copies)
+        treesLeft -= 1
+        guard treesLeft > 0 else { return submission }
+        held[request] = (submission, treesLeft)
+        return nil
     }
 
     /// Gives a task to the table; the client is answered once enough disks hold it.
@@ -92,8 +99,11 @@ struct PendingWrites: Sendable {
         hasPeers: Bool, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard let record = table.record(task) else { throw .noSuchTask(task) }
+        if let array = record.spec.owningArray {
+            throw Refusal(.invalid, "task \(task) is part of array \(array); cancel the array")
+        }
         // No other node might ever hear of it.
-        if hasHandedOver { throw Refusal(.unavailable, "this node is leaving; use another node") }
+        if hasHandedOver { throw .leavingNode }
         // A cancel that no disk holds yet may be lost, so a repeat waits like the first request.
         let needsDisk = !record.isCancelRequested || cancels[task] != nil || table.isStoring(task)
         guard record.outcome == nil, needsDisk else {
@@ -106,9 +116,7 @@ struct PendingWrites: Sendable {
         if record.isCancelRequested, table.isRefused(task) {
             return refusedLocally(task, hasPeers: hasPeers, at: now)
         }
-        guard record.state == .queued, record.spec.array == nil else {
-            return [.table(.cancel(task))]
-        }
+        guard record.isClosedByCancel else { return [.table(.cancel(task))] }
         let close = LockEvent.close(task, nil, TaskOutcome(kind: .canceled), birth: record.birth)
         return [.table(.cancel(task)), .lock(close)]
     }

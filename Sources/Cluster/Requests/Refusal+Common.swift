@@ -4,6 +4,8 @@ import Model
 extension Refusal {
     static let notMember = Refusal(.unavailable, "this node has not joined a cluster yet")
 
+    static let leavingNode = Refusal(.unavailable, "this node is leaving; use another node")
+
     static let noSuchTree = Refusal(
         .conflict, "this node does not have the task's input files; upload them again")
 

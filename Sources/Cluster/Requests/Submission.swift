@@ -4,24 +4,33 @@ import Model
 /// A task that a client has submitted, validated and ready for the table.
 struct Submission: Sendable {
     let task: TaskID
-    /// The spec as it will be stored, with its image name resolved.
+    /// The spec as it will be stored, with its image name and its parents resolved.
     let spec: TaskSpec
     let ack: AckLevel
     /// How many disks must hold the task; never more than there are reachable members.
     let copiesWanted: Int
     /// Whether the table has the task already, from an earlier request here or elsewhere.
     let isRepeat: Bool
-    /// How many disks are known to hold the task's inputs, if it has any.
+    /// How many disks are known to hold the task's inputs and entries, if it has any.
     var inputCopies: Int?
 
-    /// Validates a spec; `known` is that of the task with the same ID, if the table has one.
+    /// Validates a spec, which may repeat that of the table's task with the same ID.
     init(
-        _ requested: TaskSpec, as task: TaskID, known: TaskSpec?, ack: AckLevel,
-        _ catalog: ImageCatalog, _ members: [MemberInfo]
+        _ requested: TaskSpec, as task: TaskID, ack: AckLevel, _ table: TableReplica,
+        _ catalog: ImageCatalog, _ members: [MemberInfo], _ features: FeatureGate
     ) throws(Refusal) {
+        let known = table.record(task)?.spec
+        if known == nil, let refusal = features.refusal(of: requested.requiredFeatures) {
+            throw refusal
+        }
         self.task = task
-        spec = try Submission.resolvingImage(of: requested, known: known, catalog)
+        let resolved = try Submission.resolvingImage(of: requested, known: known, catalog)
+        spec = try resolved.resolvingParents(as: task, known: known, table)
+        try Submission.validateArray(spec)
         try Submission.validate(spec)
+        if known == nil, spec.array != nil, let cause = table.arrayRefusal(spec, id: task) {
+            throw Refusal(.overloaded, cause)
+        }
         guard known == nil || known == spec else {
             throw Refusal(.conflict, "the ID \(task) already belongs to a different task")
         }
@@ -51,6 +60,26 @@ struct Submission: Sendable {
         return spec
     }
 
+    private static func validateArray(_ spec: TaskSpec) throws(Refusal) {
+        guard spec.owningArray == nil else {
+            throw Refusal(.invalid, "a part of an array can't be submitted; submit an array")
+        }
+        guard let array = spec.array else { return }
+        guard array.isWithinBounds else {
+            throw Refusal(
+                .invalid,
+                "the array is empty or too large, or a limit is out of range; it may have "
+                    + "\(MemberIndices.countMax) members in \(ArraySpec.chunkCountMax) chunks")
+        }
+        guard !spec.options.hasInput, spec.options.terminal == nil else {
+            throw Refusal(.invalid, "an array has no standard input or terminal; omit -i and -t")
+        }
+        guard spec.restart != .always else {
+            throw Refusal(
+                .invalid, "an array with --restart always would never end; use another policy")
+        }
+    }
+
     private static func validate(_ spec: TaskSpec) throws(Refusal) {
         guard spec.hasProgram else {
             throw Refusal(.invalid, "the task has no command; give a program to run")
@@ -74,6 +103,14 @@ struct Submission: Sendable {
                     + "constraints, or a value longer than \(TaskSpec.textSizeBytesMax >> 10) KiB; "
                     + "put large inputs into a volume")
         }
+    }
+}
+
+extension TaskSpec {
+    /// The level that a node needs to understand the task.
+    var requiredFeatures: FeatureLevel {
+        guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
+        return files == nil ? .initial : .files
     }
 }
 

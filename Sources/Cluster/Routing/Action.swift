@@ -33,7 +33,7 @@ enum Action {
     case treeArrived(BlobDigest)
     /// A tree that this node needed can't be fetched at the moment.
     case treeUnavailable(BlobDigest, cause: String)
-    /// This many disks are known to hold the inputs of a client's submission.
+    /// This many disks are known to hold one of the trees of a client's submission.
     case inputsCopied(RequestID, copies: Int)
     /// Tell a client which members store a tree.
     case replyHolders(RequestID, [NodeID])
@@ -41,6 +41,9 @@ enum Action {
     // MARK: For other components
 
     case scheduler(Scheduler.Event)
+    /// Have the scheduler look at its candidates again.
+    case wakeScheduler
+    case gate(StartGate.Command)
     case supervisor(ContainerSupervisor.Command)
     /// Look at a task again, after anything about it has changed.
     case reconsider(TaskID)

@@ -31,6 +31,8 @@ extension Node {
         case .replyHolders(let request, let holders):
             emit(.reply(request, .treeHolders(holders.compactMap(blobPeer))))
         case .scheduler(let event): perform(scheduler.handle(event, at: now), at: now, emit: emit)
+        case .wakeScheduler: scheduler.wake()
+        case .gate(let command): perform(gate.handle(command, table, at: now), at: now, emit: emit)
         case .supervisor(let command): supervisor(command, at: now, emit: emit)
         case .reconsider(let task): reconsider(task, at: now, emit: emit)
         case .replicateLog(let id): perform(logs.replicate(id, at: now), at: now, emit: emit)
@@ -110,6 +112,6 @@ extension Node {
         ExecutionContext(
             node: id, now: now, clock: clock.wall, isLeaseHeld: lock.holdsLease(at: now),
             guardDeadline: lease.guardDeadline, pressureReports: scheduler.stealer.reportCount,
-            storesLogs: features.isOpen)
+            storesLogs: features.isOpen(.files), storedTrees: trees.stored)
     }
 }

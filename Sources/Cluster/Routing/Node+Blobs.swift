@@ -39,10 +39,12 @@ extension Node {
         perform(trees.peersChanged(features.peers, at: now) + news, at: now, emit: emit)
     }
 
-    /// Keeps the index of named trees, and the versions that may join, in step with a task's record.
-    mutating func indexTrees(of task: TaskID, at now: Instant, emit: (NodeEffect) -> Void) {
-        perform(trees.taskChanged(task, table.record(task), at: now), at: now, emit: emit)
-        membership.requiredFeatures = trees.index.requiredFeatures
+    /// Keeps named trees, logs, verdicts and the versions that may join in step with a task's record.
+    mutating func index(_ task: TaskID, at now: Instant, emit: (NodeEffect) -> Void) {
+        perform(trees.taskChanged(task, table, at: now), at: now, emit: emit)
+        if let record = table.record(task) { logs.taskChanged(record) }
+        membership.requiredFeatures = min(trees.index.requiredFeatures, configuration.features)
+        perform(gate.taskChanged(task, table, scheduler.stealer.ring, at: now), at: now, emit: emit)
     }
 
     /// A member and its address, for the driver.
@@ -60,7 +62,7 @@ extension Node {
     }
 
     mutating func treeArrived(_ tree: BlobDigest, at now: Instant) -> [Action] {
-        supervisor.arrived(.tree(tree), at: now) + logs.treeArrived(tree)
+        supervisor.arrived(.tree(tree), trees.stored, at: now) + logs.treeArrived(tree)
     }
 
     mutating func treeUnavailable(_ tree: BlobDigest, cause: String, at now: Instant) -> [Action] {

@@ -80,7 +80,9 @@ extension Node {
         emit(.observe(.claimGranted(claim.task, claim.token)))
         let record = arrays.granted(claim.task, table, at: now)
         let failure = record.flatMap { arrays.failure(of: $0, at: now) }
-        let isUsable = lifecycle.phase == .active && lock.session?.id == session
+        let isUsable =
+            lifecycle.phase == .active && lock.session?.id == session
+            && gate.mayUseGrant(for: record)
         let actions = scheduler.granted(
             claim, session, count, record, membership, isUsable: isUsable,
             failure: failure)

@@ -58,6 +58,8 @@ extension Node {
             images(.received(Array(bytes), from: peer), at: now, emit: emit)
         case .blobs(let bytes):
             perform(received(blobs: Array(bytes), from: peer, at: now), at: now, emit: emit)
+        case .cancel(let bytes):
+            perform(received(cancel: Array(bytes), from: peer, at: now), at: now, emit: emit)
         case .logQuery, .logAnswer, .logCopy, .logKept, .copyQuery:
             let actions = logs.received(
                 message, from: peer, table, membership, &queryCounter, at: now)

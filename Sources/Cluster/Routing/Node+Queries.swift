@@ -64,6 +64,7 @@ extension Node {
 
     private func status(of record: TaskRecord, _ quorumLoss: QuorumLoss?) -> TaskStatus {
         var status = StatusReport.task(record, quorumLoss, membership, scheduler)
+        dependencies(of: record).complete(&status)
         arrays.report(record.spec.owningArray ?? record.id)?.complete(&status)
         return status
     }
@@ -109,6 +110,7 @@ extension Node {
             arrayObstacle: array?.obstacle, node: id, members: nodes(at: now), scheduler: scheduler,
             images: images, quorumLoss: quorumLoss,
             absentHolder: StatusReport.absentHolder(of: record, quorumLoss, membership, scheduler),
+            awaitedParents: dependencies(of: record).obstacle,
             isLeaseHeld: lock.holdsLease(at: now), stuckCount: supervisor.stuckCount)
     }
 
@@ -152,7 +154,10 @@ extension Node {
     // MARK: File trees
 
     /// Why the cluster takes no tasks with files; `nil` when it does.
-    package var filesRefusal: Refusal? { features.refusal }
+    package var filesRefusal: Refusal? { features.refusal(of: .files) }
+
+    /// Why the cluster takes no arrays and no tasks with dependencies; `nil` when it does.
+    package var arraysRefusal: Refusal? { features.refusal(of: .arrays) }
 
     /// Whether a tree is on this node's disk.
     package func hasTree(_ tree: BlobDigest) -> Bool { trees.stored[tree] != nil }
@@ -228,6 +233,10 @@ extension Node {
             NodeQueue(
                 name: "writes of the lock that the disk has not taken",
                 count: lock.unwrittenCount, countMax: LockNode.unwrittenCountMax),
+            NodeQueue(
+                name: "bulk cancels", count: writes.bulk.count, countMax: BulkCancels.countMax),
+            NodeQueue(
+                name: "cancel holds", count: gate.holds.count, countMax: CancelHolds.countMax),
             NodeQueue(
                 name: "snapshots", count: trees.snapshots.count, countMax: Snapshots.countMax),
         ] + table.queues + trees.queues

@@ -33,6 +33,7 @@ extension Node {
             try writes.cancel(
                 task, for: id, table, hasHandedOver: lifecycle.hasHandedOver,
                 hasPeers: feed.hasPeers, at: now)
+        case .cancelMatching(let filter): try cancelAll(filter, for: id, at: now)
         case .signal(let task, let signal):
             try queries.signal(
                 signal, to: task, for: id, table, membership, supervisor, &queryCounter, at: now)
@@ -44,8 +45,12 @@ extension Node {
             try queries.exec(command, in: session, for: id, &queryCounter, at: now)
         case .readLog(let task, let attempt, let start, let wait):
             try logs.read(
-                task, attempt: attempt, from: start, waitAtMost: wait, for: id, table, membership,
-                &queryCounter, at: now)
+                .task(task), attempt: attempt, from: start, waitAtMost: wait, for: id, table,
+                membership, &queryCounter, at: now)
+        case .readChunkLog(let chunk, let attempt, let start, let wait):
+            try logs.read(
+                .chunk(chunk), attempt: attempt, from: start, waitAtMost: wait, for: id, table,
+                membership, &queryCounter, at: now)
         case .nameImage(let name, let digest, let size):
             [.images(.name(id, name, digest, sizeBytes: size, wall: clock.wall.time(at: now)))]
         case .copyImage(let name):
@@ -75,20 +80,24 @@ extension Node {
         try checkAdmission()
         let wall = clock.wall.time(at: now)
         let submission = try validate(spec, as: task ?? TaskID(at: wall, using: &random), ack: ack)
-        guard let inputs = spec.files?.inputs?.digest else {
+        guard !spec.submittedTrees.isEmpty else {
             return writes.submit(submission, for: id, wall: wall, at: now)
         }
-        let actions =
-            submission.isRepeat && !hasTree(inputs)
-            ? try locate(inputs, for: .submission(id))
-            : try copy(inputs, for: .submission(id), copies: submission.copiesWanted)
+        var actions: [Action] = []
+        for tree in spec.submittedTrees {
+            actions +=
+                submission.isRepeat && !hasTree(tree)
+                ? try locate(tree, for: .submission(id))
+                : try copy(tree, for: .submission(id), copies: submission.copiesWanted)
+        }
         writes.hold(submission, for: id)
         return actions
     }
 
     /// Gives a task to the table once the wait for copies of its inputs is over.
     mutating func resumeSubmission(_ id: RequestID, inputCopies: Int, at now: Instant) -> [Action] {
-        guard let held = writes.takeHeld(id) else { return [] }
+        guard let held = writes.treeCopied(for: id, copies: inputCopies) else { return [] }
+        let inputCopies = held.inputCopies ?? 0
         do throws(Refusal) {
             // The node, the members and the table may all have changed during the wait.
             try checkAdmission()
@@ -111,9 +120,7 @@ extension Node {
         _ spec: TaskSpec, as task: TaskID, ack: AckLevel
     ) throws(Refusal) -> Submission {
         let submission = try Submission(
-            spec, as: task, known: table.record(task)?.spec, ack: ack, images.catalog,
-            membership.members)
-        if spec.files != nil, !submission.isRepeat, let refusal = features.refusal { throw refusal }
+            spec, as: task, ack: ack, table, images.catalog, membership.members, features)
         if !submission.isRepeat, let refusal = arrays.refusal(of: spec) { throw refusal }
         return submission
     }
@@ -123,7 +130,7 @@ extension Node {
     private func copy(
         _ tree: BlobDigest, for owner: TreeCopies.Owner, copies: Int
     ) throws(Refusal) -> [Action] {
-        if case .client = owner, let refusal = features.refusal { throw refusal }
+        if case .client = owner, let refusal = filesRefusal { throw refusal }
         guard hasTree(tree) else { throw .noSuchTree }
         guard !trees.copies.isFull else {
             throw Refusal(.overloaded, "too many uploads are being copied; try again later")

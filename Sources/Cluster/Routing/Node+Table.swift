@@ -11,7 +11,7 @@ extension Node {
         case .persist(let rows, let ticket):
             emit(.persist(rows, tickets.issue(for: .table(ticket))))
         case .changed(let task):
-            indexTrees(of: task, at: now, emit: emit)
+            index(task, at: now, emit: emit)
             perform(arrays.changed(task, table, at: now), at: now, emit: emit)
             guard table.record(task)?.isResultPage != true else { break }
             reconsider(task, at: now, emit: emit)
@@ -44,7 +44,7 @@ extension Node {
         case .store(let command): emit(.image(command))
         case .fetch(let image, let peer): fetch(.image(image), from: peer, at: now, emit: emit)
         case .ready(let image):
-            perform(supervisor.arrived(.image(image), at: now), at: now, emit: emit)
+            perform(supervisor.arrived(.image(image), trees.stored, at: now), at: now, emit: emit)
         case .unavailable(let image, let reason):
             // Nothing has run. Another node may have the image, or this one may get it later.
             for id in supervisor.imageFailed(image) {
@@ -67,7 +67,8 @@ extension Node {
         }
         guard !record.isResultPage else { return }
         if record.spec.array != nil {
-            return arrays.review(task, .met, isHeldBack: !record.spec.dependencies.isEmpty, at: now)
+            return arrays.review(
+                task, gate.verdict(of: record), isHeldBack: gate.holdsBack(record), at: now)
         }
         if let token = record.latestAttempt?.token {
             let claim = ContainerID(task: task, token: token)
@@ -80,7 +81,7 @@ extension Node {
                 return table(.writeAttempt(task, row), at: now, emit: emit)
             }
         }
-        guard arrays.admits(record) else { return scheduler.withdraw(task) }
+        guard arrays.admits(record), gate.mayOffer(record) else { return scheduler.withdraw(task) }
         scheduler.review(record, membership, at: now, using: &random)
     }
 
@@ -97,14 +98,14 @@ extension Node {
     ) {
         scheduler.trackHolder(of: task, nil)
         perform(arrays.collected(task, at: now), at: now, emit: emit)
-        indexTrees(of: task, at: now, emit: emit)
+        index(task, at: now, emit: emit)
         perform(writes.collected(task, table), at: now, emit: emit)
         lock(.collected(births), at: now, emit: emit)
         for token in attempts {
             let container = ContainerID(task: task, token: token)
             supervisor(.end(container, because: .forfeited), at: now, emit: emit)
-            perform(logs.remove(container), at: now, emit: emit)
         }
+        perform(logs.collected(task, attempts: attempts, table), at: now, emit: emit)
         emit(.observe(.taskChanged(task)))
     }
 }

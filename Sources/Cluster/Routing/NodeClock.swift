@@ -21,6 +21,9 @@ enum NodeTimer: Sendable {
     case supervisor(ContainerSupervisor.Timer)
     /// For `PendingWrites`: the task's clients have waited long enough for other nodes' disks.
     case ackWaitEnded(TaskID)
+    /// For `BulkCancels`: the cancel with this number takes its next step.
+    case bulkCancel(UInt64)
+    case gate(StartGate.Timer)
     case queries(TaskQueries.Timer)
     case logs(LogService.Timer)
     case trees(TreeService.Timer)

@@ -37,6 +37,8 @@ enum PeerMessage {
     case image(ArraySlice<UInt8>)
     /// A `BlobMessage`; only for peers with `FeatureLevel.files`.
     case blobs(ArraySlice<UInt8>)
+    /// A `CancelMessage`; only for peers with `FeatureLevel.arrays`.
+    case cancel(ArraySlice<UInt8>)
 
     /// A question for another node's log.
     struct LogQuery {
@@ -65,6 +67,7 @@ enum PeerMessage {
         case callAnswer = 31
         case image = 40
         case blobs = 41
+        case cancel = 42
     }
 
     /// The longest wait that a peer may ask for.
@@ -96,6 +99,7 @@ enum PeerMessage {
         case .lock(let bytes): return PeerMessage.wrap(.lock, bytes)
         case .image(let bytes): return PeerMessage.wrap(.image, bytes)
         case .blobs(let bytes): return PeerMessage.wrap(.blobs, bytes)
+        case .cancel(let bytes): return PeerMessage.wrap(.cancel, bytes)
         case .logQuery(let query):
             writer.byte(Kind.logQuery.rawValue)
             writer.varint(query.read.value)
@@ -169,6 +173,7 @@ enum PeerMessage {
         case .lock: self = .lock(reader.rest())
         case .image: self = .image(reader.rest())
         case .blobs: self = .blobs(reader.rest())
+        case .cancel: self = .cancel(reader.rest())
         case .logQuery:
             let read = LogReadID(try reader.varint())
             let container = try ContainerID(from: &reader)

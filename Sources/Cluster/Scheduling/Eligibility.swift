@@ -15,6 +15,7 @@ struct Eligibility: Sendable {
     func check(_ spec: TaskSpec) -> Ineligibility? {
         guard configuration.takesTasks else { return .noRuntime }
         if spec.files != nil, configuration.features < .files { return .unknownField("files") }
+        if spec.requiredFeatures > configuration.features { return .unknownField("arrays") }
         return Eligibility.check(spec, configuration.labels, configuration.capacity)
             ?? checkPaths(spec) ?? checkLimits(spec) ?? check(spec.options)
             ?? spec.fieldsNotUnderstood.first.map { .unknownField("\($0)") }

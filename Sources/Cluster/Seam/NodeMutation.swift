@@ -20,4 +20,18 @@ package enum NodeMutation: String, MutationSwitch {
     case endsArrayOnFlag
     /// Takes a chunk that the lock has collected for complete.
     case takesCollectedAsComplete
+    /// Starts tasks without looking at their parents.
+    case ignoresDependencies
+    /// Decides a dependency by the parent's reported end, before the lock has committed it.
+    case trustsReportedEnds
+    /// Fails a task whose parent has not reached this node yet.
+    case takesUnknownParentAsCollected
+    /// Starts a task that takes an array's outputs before every chunk's result is here.
+    case importsPartOfOutputs
+    /// Evicts outputs although an open task takes them as inputs.
+    case evictsNeededOutputs
+    /// Ceases to name a collected chunk's trees before its result page has arrived.
+    case forgetsTreesOfUnpagedChunks
+    /// Goes on claiming tasks while a bulk cancel is on its way to them.
+    case skipsCancelHold
 }

@@ -10,10 +10,15 @@ package enum NodeRequest: Sendable {
     indirect case submit(TaskSpec, id: TaskID?, ack: AckLevel)
     /// Wish a task to end; answered by `accepted` once the wish is on this node's disk.
     case cancel(TaskID)
+    /// Cancel every open task and array that matches; answered by `canceled` once that is on this
+    /// node's disk.
+    case cancelMatching(TaskFilter)
     /// Send a signal to a running task, wherever it runs; answered by `accepted` once its node has it.
     case signal(TaskID, Int32)
     /// Read the log of a task's newest attempt, wherever it ran; answered by `log`.
     case readLog(TaskID, attempt: FencingToken?, from: LogStart, waitAtMost: Duration)
+    /// Read the log of an array's chunk, also after its row is gone; answered by `log`.
+    case readChunkLog(ChunkID, attempt: FencingToken?, from: LogStart, waitAtMost: Duration)
     /// Measure what a running task uses, wherever it runs; answered by `usage`.
     case stats(TaskID)
     /// Begin a call to a running task, wherever it runs; answered by `call`.
@@ -78,6 +83,8 @@ package enum NodeReply: Sendable {
     case treeHolders([BlobPeer])
     /// A running task's files, which its node keeps for a while.
     case snapshot(FileTree)
+    /// These tasks and arrays are canceled, in rising order.
+    case canceled([TaskID])
     /// Done, or under way.
     case accepted
     /// An excerpt of a log, and the attempt that it belongs to (`nil`: the task has not run yet;

@@ -112,6 +112,8 @@ package struct TableReplica: Sendable {
         case .cancel(let id):
             guard tasks[id]?.isCancelRequested == false else { break }
             mutate(id, at: now) { $0.isCancelRequested = true }
+        case .cancelAll(let ids):
+            for id in ids { mutate(id, at: now) { $0.isCancelRequested = true } }
         case .writeAttempt(let id, let row): writeAttempt(row, of: id, at: now)
         case .writeChunkAttempt(let id, let row): writeAttempt(row, ofChunk: id, at: now)
         case .collectedElsewhere(let id): collectedElsewhere(id, at: now, emit: emit)

@@ -8,6 +8,8 @@ package enum TableEvent: Sendable {
     case secure(TaskID, wantedCopies: Int)
     /// Raise a task's wish to end.
     case cancel(TaskID)
+    /// Raise the cancel flags of many tasks in one write.
+    case cancelAll([TaskID])
     /// Join an attempt's row into its task.
     case writeAttempt(TaskID, AttemptRow)
     /// Write down the end that the lock committed.

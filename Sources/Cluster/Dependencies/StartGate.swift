@@ -1,0 +1,205 @@
+import Gossip
+import Lock
+import Model
+
+/// Holds back the tasks that must not start, and closes those that never will.
+///
+/// A task is held back by its dependencies (`DependencyGraph`), or for a few seconds by a bulk cancel
+/// (`CancelHolds`).
+struct StartGate: Sendable {
+    /// What a bulk cancel asks for.
+    enum Command {
+        /// Start none of these tasks for a while.
+        indirect case hold(CancelSelection)
+        /// Close these queued tasks, whose cancel flags are raised.
+        case close([TaskID])
+    }
+
+    /// The deadlines of its parts.
+    enum Timer: Sendable {
+        case closesDue
+        case unknownParents
+        case hold(CancelHolds.Key)
+    }
+
+    /// How long each candidate leaves the closes of dependents to those before it.
+    private static let closeWait: Duration = .seconds(2)
+    private static let closeWaitMax: Duration = .seconds(120)
+    /// How long a dependent of a collected parent is left alone.
+    ///
+    /// Repair sends `collected` before records, so the dependent's own close is probably on its way.
+    /// If it comes later still, the lock answers with it.
+    static let collectedWait: Duration = .seconds(5)
+    /// How often the table is checked for the collection of parents that it never had.
+    private static let unknownInterval: Duration = .seconds(1)
+
+    private let node: NodeID
+    private let mutation: NodeMutation?
+    /// Whether this node has `FeatureLevel.arrays`.
+    private let isEnabled: Bool
+    private var graph: DependencyGraph
+    private var closes = CloseQueue()
+    private(set) var holds = CancelHolds()
+    private var isCheckScheduled = false
+
+    init(node: NodeID, _ configuration: NodeConfiguration) {
+        self.node = node
+        mutation = configuration.mutation
+        isEnabled = configuration.features >= .arrays
+        graph = DependencyGraph(mutation: mutation)
+    }
+
+    // MARK: Events
+
+    /// Reads the restored table.
+    mutating func start(_ table: TableReplica, _ ring: CandidateRing, at now: Instant) -> [Action] {
+        table.openTasks.flatMap { task in
+            // The node offers every open task after this.
+            taskChanged(task, table, ring, at: now).filter {
+                if case .reconsider = $0 { false } else { true }
+            }
+        }
+    }
+
+    /// A record has changed, or was collected.
+    mutating func taskChanged(
+        _ task: TaskID, _ table: TableReplica, _ ring: CandidateRing, at now: Instant
+    ) -> [Action] {
+        guard isEnabled else { return [] }
+        return apply(graph.update(task, table.record(task), table), table, ring, at: now)
+    }
+
+    /// Carries out a command.
+    mutating func handle(_ command: Command, _ table: TableReplica, at now: Instant) -> [Action] {
+        switch command {
+        case .hold(let selection):
+            guard !mutation.isOn(.skipsCancelHold) else { return [] }
+            return holds.add(selection, from: node, table, at: now) ?? []
+        case .close(let tasks):
+            for task in tasks { closes.add(task, due: now) }
+            return []
+        }
+    }
+
+    /// A peer asks for a hold; it gets no answer when there is no room for one.
+    mutating func hold(
+        _ selection: CancelSelection, for peer: NodeID, _ table: TableReplica, at now: Instant
+    ) -> [Action] {
+        let answer = Action.send(cancel: .held(selection.number), to: peer)
+        guard !mutation.isOn(.skipsCancelHold) else { return [answer] }
+        return holds.add(selection, from: peer, table, at: now).map { $0 + [answer] } ?? []
+    }
+
+    /// Acts on a deadline, if it still matters.
+    mutating func expired(
+        _ timer: Timer, _ table: TableReplica, _ ring: CandidateRing, at now: Instant
+    ) -> [Action] {
+        switch timer {
+        case .closesDue: return []
+        case .hold(let key): return holds.advance(key, table, at: now)
+        case .unknownParents:
+            isCheckScheduled = false
+            return apply(graph.checkUnknownParents(table), table, ring, at: now)
+        }
+    }
+
+    /// The closes for which the lock has room; call it after every event.
+    mutating func dueCloses(
+        _ lock: LockNode, _ table: TableReplica, _ membership: Membership, at now: Instant
+    ) -> [Action] {
+        closes.take(room: CloseQueue.queuedMax - lock.pendingOperationCount, at: now) {
+            [graph] task in
+            StartGate.step(for: table.record(task), graph, membership)
+        }
+    }
+
+    // MARK: Queries
+
+    /// Whether `dueCloses` may have anything to do.
+    var hasCloses: Bool { !closes.isEmpty }
+
+    /// What its parents mean for a task; a chunk has the verdict of its array.
+    func verdict(of record: TaskRecord) -> DependencyVerdict {
+        guard !record.spec.dependencies.isEmpty, !mutation.isOn(.ignoresDependencies) else {
+            return .met
+        }
+        return graph.verdict(of: record.spec.owningArray ?? record.id)
+    }
+
+    /// Whether a task must not start at the moment.
+    func holdsBack(_ record: TaskRecord) -> Bool {
+        verdict(of: record) != .met || holds.contains(record)
+    }
+
+    /// Whether the scheduler may claim a task, to run it or to close it.
+    ///
+    /// The node that took a bulk cancel closes its tasks, so others need not while the hold lasts.
+    func mayOffer(_ record: TaskRecord) -> Bool {
+        guard holdsBack(record) else { return true }
+        return record.state.isTerminal || record.isCancelRequested && !holds.contains(record)
+    }
+
+    /// Whether a granted claim may be used: a task that is held back can only be closed.
+    func mayUseGrant(for record: TaskRecord?) -> Bool {
+        guard let record, holdsBack(record) else { return true }
+        return record.isCancelRequested || record.state.isTerminal
+    }
+
+    /// Whether a task still waits for this parent.
+    func awaits(_ task: TaskID, parent: TaskID) -> Bool { graph.awaits(task, parent: parent) }
+
+    // MARK: Rules
+
+    private mutating func apply(
+        _ changes: DependencyGraph.Changes, _ table: TableReplica, _ ring: CandidateRing,
+        at now: Instant
+    ) -> [Action] {
+        var actions: [Action] = changes.uploadSources.map {
+            .trees(.pinOutputs(of: $0, graph.areOutputsNeeded(of: $0)))
+        }
+        for task in changes.decided {
+            if let cause = graph.cause(of: task) {
+                // One node closes a whole chain, in order and in full batches.
+                var wait = min(StartGate.closeWait * ring.place(for: cause), StartGate.closeWaitMax)
+                if table.record(cause) == nil { wait += StartGate.collectedWait }
+                closes.add(task, due: now + wait)
+            }
+            actions += table.reconsiderWithChunks(task)
+        }
+        if graph.hasUnknownParents, !isCheckScheduled {
+            isCheckScheduled = true
+            actions.append(.timer(.gate(.unknownParents), due: now + StartGate.unknownInterval))
+        }
+        return actions
+    }
+
+    private static func step(
+        for record: TaskRecord?, _ graph: DependencyGraph, _ membership: Membership
+    ) -> CloseQueue.Step {
+        guard let record, record.outcome == nil else { return .forget }
+        let verdict = graph.verdict(of: record.id)
+        var outcome = verdict.outcome
+        if record.spec.array != nil {
+            // An array whose chunks may have started elsewhere is stopped chunk by chunk.
+            guard case .never = verdict else { return .forget }
+        } else if record.isCancelRequested {
+            outcome = TaskOutcome(kind: .canceled)
+        }
+        guard let outcome else { return .forget }
+        // A reported end stands, and a reachable holder reports its own.
+        if record.state != .queued, let holder = record.latestAttempt?.node,
+            record.state.isTerminal || holder == membership.id || membership.isReachable(holder)
+        {
+            return .wait
+        }
+        return .close(.close(record.id, nil, outcome, birth: record.birth))
+    }
+}
+
+extension TableReplica {
+    /// Shows a task to the scheduler again, and for an array its chunks that have open rows.
+    func reconsiderWithChunks(_ task: TaskID) -> [Action] {
+        [.reconsider(task)]
+            + chunkRows(of: task).filter { $0.outcome == nil }.map { .reconsider($0.id) }
+    }
+}

@@ -1,0 +1,68 @@
+import Model
+
+extension TaskSpec {
+    /// Checks a new task's dependencies, and records its parents' births.
+    ///
+    /// Parents must be known already, so there are no cycles. `known` is the spec of an earlier
+    /// submission with the same ID, whose parents may have been collected since.
+    func resolvingParents(
+        as task: TaskID, known: TaskSpec?, _ table: TableReplica
+    ) throws(Refusal) -> TaskSpec {
+        guard dependencies.count <= Dependency.countMax else {
+            throw Refusal(
+                .invalid,
+                "the task has more than \(Dependency.countMax) dependencies; submit the parents as "
+                    + "an array, and depend on that")
+        }
+        var spec = self
+        for (index, dependency) in dependencies.enumerated() {
+            if let known {
+                spec.dependencies[index].birth = known.dependencies.dropFirst(index).first?.birth
+            } else {
+                spec.dependencies[index].birth = try dependency.checkedParent(of: task, table).birth
+            }
+            if dependency.upload != nil, spec.files == nil { spec.files = TaskFiles(inputs: nil) }
+        }
+        return spec
+    }
+}
+
+extension Dependency {
+    fileprivate func checkedParent(
+        of task: TaskID, _ table: TableReplica
+    ) throws(Refusal) -> TaskRecord {
+        guard parent != task else {
+            throw Refusal(.invalid, "task \(task) can't depend on itself; name an earlier task")
+        }
+        guard let record = table.record(parent) else {
+            throw Refusal(
+                .notFound,
+                "can't depend on task \(parent): this node does not know it; check the ID with "
+                    + "`client list`, or submit to the node that accepted that task")
+        }
+        if let array = record.spec.owningArray {
+            throw Refusal(
+                .invalid,
+                "can't depend on task \(parent): it is part of array \(array); depend on the array")
+        }
+        guard let upload else { return record }
+        let refused = "can't upload from task \(parent)"
+        guard condition == .success else {
+            throw Refusal(
+                .invalid, "\(refused) unless it succeeds; use the condition success for it")
+        }
+        guard record.spec.files != nil else {
+            throw Refusal(
+                .invalid,
+                "\(refused): it has no \(TaskFiles.directory) folder, and so leaves no files; "
+                    + "submit it with --here, --upload or --download")
+        }
+        guard upload.utf8.count <= TaskFiles.pathSizeBytesMax else {
+            throw Refusal(
+                .invalid,
+                "\(refused): the path is longer than \(TaskFiles.pathSizeBytesMax) bytes; name a "
+                    + "folder above it")
+        }
+        return record
+    }
+}

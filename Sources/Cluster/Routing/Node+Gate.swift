@@ -1,0 +1,27 @@
+import Gossip
+import Model
+
+/// Routes dependencies and bulk cancels.
+extension Node {
+    func dependencies(of record: TaskRecord) -> DependencyReport {
+        DependencyReport(record: record, gate: gate, arrays: arrays, table: table)
+    }
+
+    mutating func cancelAll(
+        _ filter: TaskFilter, for request: RequestID, at now: Instant
+    ) throws(Refusal) -> [Action] {
+        if lifecycle.hasHandedOver { throw .leavingNode }
+        let peers = features.peers(with: .arrays)
+        return try writes.bulk.start(
+            filter, for: request, number: queryCounter.next(), peers: peers,
+            hasOlderPeers: peers.count < feed.peers?.count ?? 0, gate.holds, table, at: now)
+    }
+
+    mutating func received(cancel bytes: [UInt8], from peer: NodeID, at now: Instant) -> [Action] {
+        switch configuration.features >= .arrays ? try? CancelMessage(decoding: bytes) : nil {
+        case .hold(let selection): gate.hold(selection, for: peer, table, at: now)
+        case .held(let number): writes.bulk.held(number, by: peer, table, at: now)
+        case nil: [.drop("malformed payload")]
+        }
+    }
+}
