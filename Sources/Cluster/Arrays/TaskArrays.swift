@@ -213,6 +213,13 @@ struct TaskArrays: Sendable {
         return counts
     }
 
+    /// How many members the open arrays have in each state.
+    var openMemberCounts: [TaskState: Int] {
+        index.open.reduce(into: [:]) {
+            $0.merge(report($1)?.status.counts ?? [:], uniquingKeysWith: +)
+        }
+    }
+
     /// How many chunks without a row the stealer has.
     var offeredCount: Int { index.offers.count }
 

@@ -50,6 +50,9 @@ extension Node {
         return status(of: record, QuorumLoss(lock, membership))
     }
 
+    /// What was asked for; far cheaper than `task`.
+    package func spec(of id: TaskID) -> TaskSpec? { table.record(id)?.spec }
+
     /// The tasks in some states among the next `listedMax` of all, in order of submission.
     ///
     /// - Returns: These, and where to look next; `nil` when there are no more tasks.
@@ -130,6 +133,9 @@ extension Node {
     package func endedChunks(of array: TaskID) -> [ClosedRange<Int>] {
         arrays.report(array)?.endedChunks ?? []
     }
+
+    /// How many members the arrays that have not ended have in each state.
+    package var arrayMemberCounts: [TaskState: Int] { arrays.openMemberCounts }
 
     /// The members of an array that are in some states.
     package func members(of array: TaskID, in states: Set<TaskState>) -> MemberIndices {

@@ -59,7 +59,9 @@ struct APIMiddleware: RouterMiddleware {
         switch error.status {
         case .notFound:
             let path = request.uri.path
-            let allowed = APIServer.routes.filter { $0.matches(path) }.map(\.method.rawValue)
+            let routes = APIServer.routes.filter { $0.matches(path) }
+            let exact = routes.filter { $0.path == path }
+            let allowed = (exact.isEmpty ? routes : exact).map(\.method.rawValue)
             guard allowed.isEmpty else {
                 var response = try answer(
                     .methodNotAllowed, "method_not_allowed",

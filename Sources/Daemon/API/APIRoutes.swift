@@ -29,14 +29,16 @@ struct APIRoute: Sendable {
     func matches(_ other: String) -> Bool {
         let own = path.split(separator: "/", omittingEmptySubsequences: true)
         let asked = other.split(separator: "/", omittingEmptySubsequences: true)
-        return own.count == asked.count && zip(own, asked).allSatisfy { $0 == "{id}" || $0 == $1 }
+        return own.count == asked.count
+            && zip(own, asked).allSatisfy { $0.first == "{" || $0 == $1 }
     }
 }
 
 extension APIServer {
     /// All that the API offers; `openapi.json` describes the same.
     static let routes: [APIRoute] =
-        taskRoutes + clusterRoutes + imageRoutes + fileRoutes + operatorRoutes + accessRoutes
+        taskRoutes + arrayRoutes + clusterRoutes + imageRoutes + fileRoutes + operatorRoutes
+        + accessRoutes
 
     private static let taskRoutes = [
         APIRoute(.get, APIPaths.tasks, .read) { server, request, _ in
@@ -57,14 +59,18 @@ extension APIServer {
             try await server.events(of: id)
         },
         APIRoute(.post, APIPaths.task("{id}") + "/cancel", .submit) { server, _, id in
-            try await server.accepted(.cancel(try await server.resolve(id)))
+            try await server.cancel(id)
         },
+        APIRoute(.post, APIPaths.bulkCancel, .submit) { server, request, _ in
+            try await server.cancelMatching(request)
+        },
+        APIRoute(.post, APIPaths.task("{id}") + "/retry", .submit) { try await $0.retry($1, $2) },
         APIRoute(.post, APIPaths.task("{id}") + "/exec", .submit) { try await $0.exec($1, $2) },
         APIRoute(.post, APIPaths.task("{id}") + "/attach", .submit) { try await $0.attach($1, $2) },
         APIRoute(.post, APIPaths.call("{id}") + "/input", .submit) { try await $0.input($1, $2) },
         APIRoute(.post, APIPaths.call("{id}") + "/resize", .submit) { try await $0.resize($1, $2) },
         APIRoute(.post, APIPaths.task("{id}") + "/signal", .submit) { server, request, id in
-            let task = try await server.resolve(id)
+            let task = try await server.container(id, for: .signal)
             let body: SignalRequest = try await server.decode(request)
             return try await server.accepted(.signal(task, body.signal))
         },

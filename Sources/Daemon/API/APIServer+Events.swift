@@ -18,7 +18,16 @@ extension APIServer {
 
     /// The task as it is, then each change of it, until it has ended for good.
     func events(of fragment: String) async throws -> Response {
-        let id = try await resolve(fragment)
+        switch try await subject(fragment) {
+        case .task(let id), .array(let id): return try await events(of: id)
+        case .member(let member):
+            return APIServer.eventStream { writer in
+                try await follow(member) { try await writer.write($0) }
+            }
+        }
+    }
+
+    private func events(of id: TaskID) async throws -> Response {
         let changes = try await driver.events()
         let driver = driver
         return APIServer.eventStream { writer in
@@ -33,22 +42,21 @@ extension APIServer {
         _ id: TaskID, _ changes: AsyncStream<NodeDriver.ClusterEvent>, _ driver: NodeDriver,
         tell: (NodeDriver.ClusterEvent) async throws -> Void
     ) async throws {
-        func isOver(_ task: TaskStatus) -> Bool { task.state.isTerminal && !task.isUnconfirmed }
         guard let first = try await driver.read({ $0.task(id) }) else { return }
         try await tell(.task(first))
-        if isOver(first) { return }
+        if first.isFinal { return }
         for await change in changes {
             switch change {
             case .task(let task) where task.id == id:
                 try await tell(change)
-                if isOver(task) { return }
+                if task.isFinal { return }
             case .task, .member:
                 continue
             case .nothing:
                 // What was collected in the meantime changes no more.
                 guard let now = try await driver.read({ $0.task(id) }) else { return }
                 // A slow reader may have lost the change that was the last one.
-                guard !isOver(now) else { return try await tell(.task(now)) }
+                guard !now.isFinal else { return try await tell(.task(now)) }
                 try await tell(change)
             }
         }
@@ -71,17 +79,21 @@ extension APIServer {
 
 /// How a change looks in a stream of events.
 enum ServerSentEvent {
+    static let keepAlive = ByteBuffer(string: ": \n\n")
+
     static func bytes(of change: NodeDriver.ClusterEvent) throws -> ByteBuffer {
+        switch change {
+        case .task(let task): try bytes(of: TaskView(task), as: "task")
+        case .member(let node): try bytes(of: NodeView(node), as: "node")
+        case .nothing: keepAlive
+        }
+    }
+
+    static func bytes(of view: some Encodable, as kind: String) throws -> ByteBuffer {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        let (kind, data): (String, Data)
-        switch change {
-        case .task(let task): (kind, data) = ("task", try encoder.encode(TaskView(task)))
-        case .member(let node): (kind, data) = ("node", try encoder.encode(NodeView(node)))
-        case .nothing: return ByteBuffer(string: ": \n\n")
-        }
         var buffer = ByteBuffer(string: "event: \(kind)\ndata: ")
-        buffer.writeBytes(data)
+        buffer.writeBytes(try encoder.encode(view))
         buffer.writeString("\n\n")
         return buffer
     }

@@ -22,13 +22,13 @@ extension APIServer {
     func exec(_ request: Request, _ fragment: String) async throws -> Response {
         let body: ExecRequest = try await decode(request)
         let program = try body.program()
-        let id = try await resolve(fragment)
+        let id = try await container(fragment, for: .exec)
         return try await frames(of: request, to: id, .program(program))
     }
 
     /// Connects with a task's own input and terminal; waits for the task to run, as its client does.
     func attach(_ request: Request, _ fragment: String) async throws -> Response {
-        let id = try await resolve(fragment)
+        let id = try await container(fragment, for: .attach)
         let status = try await driver.task(id, waitAtMost: APIServer.attachWait) {
             $0.state == .running || $0.state.isTerminal
         }

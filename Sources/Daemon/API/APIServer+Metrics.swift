@@ -18,8 +18,15 @@ extension APIServer {
         }
         for state in TaskState.allCases {
             text.add(
-                "magpie_tasks", .gauge, help: "Tasks known to this node, by state.",
+                "magpie_tasks", .gauge,
+                help: "Tasks known to this node, by state; an array counts once.",
                 labels: [("state", state.rawValue)], value: Double(tasks[state] ?? 0))
+        }
+        let members = try await driver.read { $0.arrayMemberCounts }
+        for state in TaskState.allCases {
+            text.add(
+                "magpie_array_members", .gauge, help: "Members of unfinished arrays, by state.",
+                labels: [("state", state.rawValue)], value: Double(members[state] ?? 0))
         }
         for state in [MemberState.alive, .suspect, .dead, .left, .evicted] {
             text.add(
@@ -29,7 +36,8 @@ extension APIServer {
         }
         let own = nodes.first { $0.id == id }
         text.add(
-            "magpie_tasks_held", .gauge, help: "Tasks that this node runs or has claimed.",
+            "magpie_tasks_held", .gauge,
+            help: "Tasks and array chunks that this node runs or has claimed.",
             value: Double(own?.runningCount ?? 0))
         text.add(
             "magpie_load_ratio", .gauge, help: "Fraction of this node's capacity that is reserved.",

@@ -11,29 +11,56 @@ extension APIServer {
 
     func submit(_ request: Request) async throws -> Response {
         let body: SubmitRequest = try await decode(request)
-        let spec = try body.spec.spec()
-        var id: TaskID?
-        if let text = body.id {
-            guard let chosen = TaskID(text) else {
-                throw InvalidInput("id: expected a version 7 UUID, got \(text)")
-            }
-            id = chosen
-        }
-        let reply = try await ask(.submit(spec, id: id, ack: try ackLevel(body.ack)))
+        var view = body.spec
+        view.dependencies = try await resolvingParents(of: view.dependencies)
+        return try await submit(try view.spec(), id: try chosenID(body.id), ack: body.ack)
+    }
+
+    /// Takes a task in, and answers with `notices` before those of the node.
+    func submit(
+        _ spec: TaskSpec, id: TaskID?, ack: String?, notices: [String] = []
+    ) async throws -> Response {
+        let reply = try await ask(.submit(spec, id: id, ack: try ackLevel(ack)))
         guard case .submitted(let task, let copies) = reply,
             let status = try await driver.read({ $0.task(task) })
         else { throw Refusal(.unavailable, "the submission was not confirmed; try again") }
+        let parts = notices + (try await self.notices(on: task, copies: copies, asked: ack))
         return try json(
             SubmitReply(
                 task: TaskView(status), copies: copies,
-                notice: try await notice(on: task, copies: copies, asked: body.ack)),
+                notice: parts.isEmpty ? nil : parts.joined(separator: "; ")),
             status: .created)
     }
 
+    /// The ID that a client chose for a new task, if it did.
+    func chosenID(_ text: String?) throws -> TaskID? {
+        guard let text else { return nil }
+        guard let id = TaskID(text) else {
+            throw InvalidInput("id: expected a version 7 UUID, got \(text)")
+        }
+        return id
+    }
+
+    /// Replaces abbreviations by whole IDs; the node itself refuses a whole ID that it does not know.
+    private func resolvingParents(of views: [DependencyView]?) async throws -> [DependencyView]? {
+        guard var views, views.count <= Dependency.countMax else { return views }
+        for (position, view) in views.enumerated() where TaskID(view.task) == nil {
+            if let member = MemberID(view.task) {
+                throw InvalidInput(
+                    field: "dependencies",
+                    "\(member) is a member of an array; depend on the whole array, \(member.array)")
+            }
+            do {
+                views[position].task = try await resolve(view.task).description
+            } catch let refusal as Refusal {
+                throw Refusal(refusal.code, "dependencies: \(refusal.message)")
+            }
+        }
+        return views
+    }
+
     /// What a user should know about a submission that was taken in under poor circumstances.
-    private func notice(
-        on task: TaskID, copies: Int, asked: String?
-    ) async throws -> String? {
+    private func notices(on task: TaskID, copies: Int, asked: String?) async throws -> [String] {
         try await driver.read { node in
             let members = node.nodes(at: NodeDriver.now).filter { $0.state != .left }
             let usual = min(2, members.count)
@@ -53,7 +80,7 @@ extension APIServer {
             if let hindrance = node.hindranceEverywhere(to: task, at: NodeDriver.now) {
                 parts.append(hindrance)
             }
-            return parts.isEmpty ? nil : parts.joined(separator: "; ")
+            return parts
         }
     }
 
@@ -70,42 +97,74 @@ extension APIServer {
             }
             wait = .seconds(min(seconds, 3_600))
         }
-        let id = try await resolve(fragment)
-        guard let task = try await end(of: id, waitAtMost: min(wait, APIServer.waitMax)) else {
-            throw APIServer.noTask(fragment)
+        let limit = min(wait, APIServer.waitMax)
+        switch try await subject(fragment) {
+        case .task(let id), .array(let id):
+            guard let task = try await end(of: id, waitAtMost: limit) else {
+                throw APIServer.noTask(fragment)
+            }
+            return try json(try await view(of: task))
+        case .member(let member):
+            let task = try await status(of: member, waitAtMost: limit)
+            var view = try await view(of: task).naming(member)
+            if let entries = task.spec.chunk?.entries {
+                view.member?.entry = await entry(member.index, in: entries.digest)
+            }
+            return try json(view)
         }
+    }
+
+    /// All that is shown where one task is looked at.
+    private func view(of task: TaskStatus) async throws -> TaskView {
         var view = TaskView(whole: task)
         if task.state.isTerminal, let files = task.outputs.files {
             view.outputs?.lost = await isLost(files.digest)
         }
-        return try json(view)
+        guard task.array != nil else { return view }
+        return view.naming(
+            failures: try await driver.read { $0.members(of: task.id, in: [.failed, .lost]) })
     }
 
-    /// Waits for a task's end, and then for its confirmation if it has outputs.
+    /// Waits for a task's end, and then for its confirmation if it has outputs or is an array.
     ///
     /// The confirmation follows the copy of the outputs, after which the task's node may be switched off.
     private func end(of id: TaskID, waitAtMost wait: Duration) async throws -> TaskStatus? {
         let due = NodeDriver.now + wait
         let task = try await driver.task(id, waitAtMost: wait) { $0.state.isTerminal }
-        guard let task, task.isUnconfirmed, !task.outputs.trees.isEmpty else { return task }
+        guard let task, task.isUnconfirmed, task.array != nil || !task.outputs.trees.isEmpty else {
+            return task
+        }
         let left = due - NodeDriver.now
-        let limit = task.outputs.files == nil ? min(left, APIServer.logCopyWaitMax) : left
+        let hasOnlyLog = task.array == nil && task.outputs.files == nil
+        let limit = hasOnlyLog ? min(left, APIServer.logCopyWaitMax) : left
         return try await driver.task(id, waitAtMost: limit) { !$0.isUnconfirmed } ?? task
     }
 
     func why(_ fragment: String) async throws -> Response {
-        let id = try await resolve(fragment)
-        let verdicts = try await driver.read { $0.why(id, at: NodeDriver.now) }
+        let subject = try await subject(fragment)
+        let verdicts = try await driver.read { node in
+            switch subject {
+            case .task(let id), .array(let id): return node.why(id, at: NodeDriver.now)
+            case .member(let member):
+                // A chunk has verdicts of its own only while it has a row.
+                let own = node.chunk(member.chunk).map { node.why($0.id, at: NodeDriver.now) } ?? []
+                return own.isEmpty ? node.why(member.chunk.array, at: NodeDriver.now) : own
+            }
+        }
         return try json(verdicts.map { WhyView(node: $0.name, reason: $0.reason) })
     }
 
     func stats(_ fragment: String) async throws -> Response {
-        let id = try await resolve(fragment)
+        let id = try await container(fragment, for: .stats)
         guard case .usage(let sample) = try await ask(.stats(id)),
             let task = try await driver.read({ $0.task(id) })
         else { throw Refusal(.notFound, "there is no task \(fragment)") }
+        let member = MemberID(fragment).map {
+            MemberID(array: "\(task.spec.owningArray ?? id)", index: $0.index)
+        }
         return try json(
             StatsView(
-                id: "\(id)", node: task.nodeName, sample: sample, spec: task.spec))
+                id: member?.description ?? "\(id)", node: task.nodeName, sample: sample,
+                spec: task.spec))
     }
 }

@@ -149,9 +149,19 @@ struct APIServer: Sendable {
                 + "days, or as set by --retain")
     }
 
+    /// The refusal for a task that was collected during a request.
+    static func removed(_ id: TaskID) -> Refusal {
+        Refusal(.notFound, "task \(id) was removed because its retention time ended")
+    }
+
     /// Reads a request's body; a field that it can't have is refused.
-    func decode<Body: KnownFields>(_ request: Request) async throws -> Body {
+    ///
+    /// With `empty`, the body may be left out.
+    func decode<Body: KnownFields>(_ request: Request, orEmpty empty: Body? = nil) async throws
+        -> Body
+    {
         let data = try await body(of: request)
+        if data.isEmpty, let empty { return empty }
         let body: Body
         let unknown: UnknownFields
         do {

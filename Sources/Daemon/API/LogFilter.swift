@@ -34,8 +34,8 @@ struct LogQuery {
     /// those that follow it.
     var number: Int?
 
-    /// Reads the parameters of a request.
-    init(_ parameters: Parameters) throws {
+    /// Reads the parameters of a request; the log of an array has cursors of its own.
+    init(_ parameters: Parameters, readsCursor: Bool = true) throws {
         follows = try LogQuery.flag("follow", parameters)
         hasTimes = try LogQuery.flag("timestamps", parameters)
         switch parameters.get("stream") {
@@ -52,7 +52,7 @@ struct LogQuery {
         }
         filter.since = try parameters.get("since").map { try LogQuery.time($0) }
         filter.until = try parameters.get("until").map { try LogQuery.time($0) }
-        if let text = parameters.get("from") {
+        if readsCursor, let text = parameters.get("from") {
             guard let from = AttemptCursor(text) else {
                 throw InvalidInput("from: expected the cursor of a log frame, got \(text)")
             }
@@ -68,7 +68,7 @@ struct LogQuery {
         }
     }
 
-    private static func flag(_ name: String, _ parameters: Parameters) throws -> Bool {
+    static func flag(_ name: String, _ parameters: Parameters) throws -> Bool {
         switch parameters.get(name) {
         case nil, "false": return false
         case "true": return true

@@ -8,6 +8,8 @@ import NIOCore
 struct LogPage {
     let query: LogQuery
     let isFramed: Bool
+    /// The member of an array whose log it is, if it is one's.
+    private let member: ArrayMember?
     /// Whether all that is wanted was seen.
     private(set) var isPast = false
     private var isCopyTold = false
@@ -24,7 +26,8 @@ struct LogPage {
         "the node that has the output is not responding; showing the end of the log from copies "
         + "on other nodes"
 
-    init(query: LogQuery, isFramed: Bool) {
+    init(query: LogQuery, isFramed: Bool, member: ArrayMember? = nil) {
+        self.member = member
         self.query = query
         self.isFramed = isFramed
         attempt = query.attempt
@@ -57,18 +60,16 @@ struct LogPage {
         let isNewAttempt = goesOn(to: look.cursor.attempt)
         for (index, run) in runs.enumerated() {
             let isLast = index == runs.count - 1
-            try write(
-                LogFrame(
-                    stream: run.stream == .stderr ? "stderr" : "stdout",
-                    time: Quantities.text(run.time), data: Data(run.bytes),
-                    cursor: isLast && !isNewAttempt ? look.cursor.text : nil), to: &buffer)
+            var frame = LogFrame(run)
+            frame.cursor = isLast && !isNewAttempt ? look.cursor.text : nil
+            try write(frame, to: &buffer)
         }
         if isNewAttempt {
             // Told even without output: the earlier one's may be gone when the reader comes again.
             try write(LogFrame(cursor: look.cursor.text, isNewAttempt: true), to: &buffer)
         }
         if let end = look.end {
-            try write(LogFrame(end: TaskView(end)), to: &buffer)
+            try write(LogFrame(end: TaskView(end).naming(member)), to: &buffer)
         } else if isPast {
             try write(LogFrame(isPast: true), to: &buffer)
         }
@@ -135,5 +136,14 @@ struct LogPage {
             }
         }
         return runs
+    }
+}
+
+extension LogFrame {
+    /// The frame of a run of output.
+    init(_ run: LogEntry) {
+        self.init(
+            stream: run.stream == .stderr ? "stderr" : "stdout", time: Quantities.text(run.time),
+            data: Data(run.bytes))
     }
 }

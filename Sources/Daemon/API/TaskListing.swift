@@ -37,7 +37,7 @@ struct TaskListing: Sendable {
             names: parameters.getAll("name").map { String($0) },
             labels: parameters.getAll("label").map { String($0) })
         window = try TaskWindow(now: NodeDriver.wallTime) { parameters.get($0) }
-        isFramed = request.headers[.accept]?.contains(APIPaths.frames) == true
+        isFramed = request.acceptsFrames
     }
 
     func response() async throws -> Response {

@@ -26,15 +26,13 @@ extension TaskView {
         restart = Quantities.text(task.spec.restart)
         maxAttempts = task.spec.attemptsMax
         retainSeconds = task.spec.retention?.seconds
+        array = ArrayProgressView(task)
     }
 
     /// The same, with the outputs of a task that has ended.
     init(_ task: TaskStatus) {
         self.init(listed: task)
-        guard task.state.isTerminal, !task.outputs.isEmpty else { return }
-        outputs = OutputsView(
-            files: task.outputs.files.map(TreeView.init), log: task.outputs.log.map(TreeView.init),
-            error: task.outputs.failure)
+        if task.state.isTerminal { outputs = OutputsView(task.outputs) }
     }
 
     /// The same, with what was asked for.
@@ -46,6 +44,19 @@ extension TaskView {
         var asked = SpecView(task.spec)
         asked.environment = asked.environment?.map { $0.keyAndValue?.key ?? $0 }
         spec = asked
+        if !task.dependencies.isEmpty {
+            dependencies = task.dependencies.map(DependencyStatusView.init)
+        }
+    }
+}
+
+extension OutputsView {
+    /// What the API shows of an attempt's outputs; `nil` when there is nothing.
+    init?(_ outputs: AttemptOutputs) {
+        guard !outputs.trees.isEmpty || outputs.failure != nil else { return nil }
+        self.init(
+            files: outputs.files.map(TreeView.init), log: outputs.log.map(TreeView.init),
+            error: outputs.failure)
     }
 }
 

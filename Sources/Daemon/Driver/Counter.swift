@@ -35,9 +35,9 @@ enum Counter: Hashable, Sendable {
         case .framesSent: "Frames sent to other nodes over streams."
         case .packetsDropped: "Incoming packets dropped, by reason."
         case .streamsRefused: "Node-to-node streams and frames rejected, by reason."
-        case .claimsRequested: "Task claims requested from the lock."
-        case .claimsGranted: "Task claims granted by the lock."
-        case .claimsDenied: "Task claims denied by the lock."
+        case .claimsRequested: "Claims on tasks and array chunks requested from the lock."
+        case .claimsGranted: "Claims on tasks and array chunks granted by the lock."
+        case .claimsDenied: "Claims on tasks and array chunks denied by the lock."
         case .leasesLapsed: "Leases that expired before they could be renewed."
         case .leasesExtended: "Lease renewals."
         }

@@ -316,10 +316,21 @@ final class NodeDriver: @unchecked Sendable {
     private func observe(_ observation: Observation) {
         journal.record(observation) { names }
         if case .taskChanged(let id) = observation {
-            changes.wakeWatchers(of: id)
-            changes.publish { node?.ask { $0.task(id) }.map(ClusterEvent.task) }
+            if changes.hasListeners { taskChanged(id) }
         } else if case .memberChanged(let id, _) = observation {
             changes.publish { members.first { $0.id == id }.map(ClusterEvent.member) }
+        }
+    }
+
+    private func taskChanged(_ id: TaskID) {
+        let announce = { [self] in
+            changes.wakeWatchers(of: id)
+            changes.publish { node?.ask { $0.task(id) }.map(ClusterEvent.task) }
+        }
+        switch node?.ask({ $0.spec(of: id)?.arrayRole }) {
+        case .array: changes.pace(id, isEnd: node?.ask { $0.hasEnded(id) } == true, announce)
+        case .chunk, .results: changes.wakeWatchers(of: id)
+        case nil: announce()
         }
     }
 
@@ -348,26 +359,23 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Watching
 
-    /// Waits until a task fulfils a condition, or the time is up; returns the task as it is then.
+    /// Reads a value again after each change of the tasks that `look` names with it, until it names
+    /// none or the time is up.
     ///
-    /// - Returns: `nil` when the node knows no such task: who asked may take that for final.
     /// - Throws: `CancellationError` when the node does not live yet, or no more.
-    func task(
-        _ id: TaskID, waitAtMost limit: Duration,
-        until condition: @escaping @Sendable (TaskStatus) -> Bool
-    ) async throws -> TaskStatus? {
+    func watch<Value: Sendable>(
+        atMost limit: Duration, _ look: @escaping @Sendable (Node) -> (Value, awaited: [TaskID])
+    ) async throws -> Value {
         let end = NodeDriver.now + limit
         while true {
             let left = end - NodeDriver.now
-            let (status, change) = try await loop.submit { [self] in
+            let (value, change) = try await loop.submit { [self] in
                 guard let node else { throw CancellationError() }
-                let status = node.ask { $0.task(id) }
-                guard let status, !condition(status), left > .zero else {
-                    return (status, nil as EventLoopFuture<Void>?)
-                }
-                return (status, changes.watch(id, atMost: left))
+                let (value, awaited) = node.ask { look($0) }
+                let waits = !awaited.isEmpty && left > .zero
+                return (value, waits ? changes.watch(awaited, atMost: left) : nil)
             }.get()
-            guard let change else { return status }
+            guard let change else { return value }
             try await change.get()
         }
     }

@@ -85,19 +85,22 @@ extension APIServer {
     private func getBlob(_ request: Request, _ id: String) async throws -> Response {
         let digest = try APIServer.digest(inPath: id)
         let tree = try APIServer.digest(request.uri.queryParameters.get("tree") ?? "", in: "tree")
-        return try await blobBodies.response(on: connection) {
-            if await driver.blobs.store.has(tree: tree) {
-                do throws(BlobError) {
-                    return try await driver.blobs.store.get(digest, of: tree)
-                } catch {
-                    // A tree that is still here is whole, so no other node has more of it.
-                    if await driver.blobs.store.has(tree: tree), error.code != .corrupt {
-                        throw Refusal(APIServer.code(ofBlobError: error), error.description)
-                    }
+        return try await blobBodies.response(on: connection) { try await blob(digest, of: tree) }
+    }
+
+    /// One blob of a tree, from this node's store or from a node that has it.
+    func blob(_ digest: BlobDigest, of tree: BlobDigest) async throws -> [UInt8] {
+        if await driver.blobs.store.has(tree: tree) {
+            do throws(BlobError) {
+                return try await driver.blobs.store.get(digest, of: tree)
+            } catch {
+                // A tree that is still here is whole, so no other node has more of it.
+                if await driver.blobs.store.has(tree: tree), error.code != .corrupt {
+                    throw Refusal(APIServer.code(ofBlobError: error), error.description)
                 }
             }
-            return try await relay.blob(digest, of: tree)
         }
+        return try await relay.blob(digest, of: tree)
     }
 
     private func snapshot(_ request: Request, _ fragment: String) async throws -> Response {
@@ -108,7 +111,7 @@ extension APIServer {
         } catch {
             throw InvalidInput("path: \(error)")
         }
-        let id = try await resolve(fragment)
+        let id = try await container(fragment, for: .snapshot)
         guard case .snapshot(let tree) = try await ask(.snapshot(id, path: path?.description))
         else { throw Refusal(.unavailable, "the snapshot request got no response; try again") }
         return try json(TreeView(tree))

@@ -1,0 +1,148 @@
+import Cluster
+import ControlAPI
+import Model
+
+/// One member of an array, whose status follows from its chunk's status and log.
+struct ArrayMember: Hashable, Sendable {
+    let chunk: ChunkID
+    let index: UInt32
+    /// Its place in the chunk, from 0.
+    let position: Int
+    /// How many members its chunk has.
+    let chunkSize: Int
+
+    /// Whether other members run in the same container.
+    var sharesChunk: Bool { chunkSize > 1 }
+    /// Its ID as users see it.
+    var name: MemberID { MemberID(array: "\(chunk.array)", index: index) }
+
+    /// The member as if it were a task; the ID stays the chunk's.
+    func status(in chunk: TaskStatus, trace: MemberTrace) -> TaskStatus {
+        guard sharesChunk else { return chunk }
+        var status = chunk
+        status.spec.timeout = chunk.spec.chunk?.memberTimeout
+        (status.usage, status.outputs.log) = (nil, nil)
+        if chunk.state.isTerminal {
+            status.state = chunk.state(ofMemberAt: position)
+            applyResult(trace, to: &status, chunk)
+        } else {
+            applyProgress(trace, to: &status)
+        }
+        // The chunk's attempts stay, except for how the newest one went.
+        if status.state.isTerminal, var attempt = status.attempts.popLast() {
+            (attempt.exit, attempt.reason) = (status.exit, status.reason)
+            (attempt.started, attempt.ended) = (status.started ?? attempt.started, status.ended)
+            if status.state == .complete { attempt.phase = .complete }
+            if status.state == .failed { attempt.phase = .failed }
+            status.attempts.append(attempt)
+        }
+        return status
+    }
+
+    private func applyResult(_ trace: MemberTrace, to status: inout TaskStatus, _ chunk: TaskStatus)
+    {
+        let cause = chunk.reason.isEmpty ? "" : ": \(chunk.reason)"
+        switch trace {
+        case .ended(let end):
+            apply(end, to: &status)
+            if end.isSuccess, status.state != .complete {
+                status.reason = "it exited with 0, but its chunk ended as \(chunk.state)\(cause)"
+            }
+        case _ where status.state == .complete:
+            (status.exit, status.reason) = (ExitStatus(code: 0), "")
+        case .notStarted:
+            (status.exit, status.started) = (nil, nil)
+            status.reason = "its chunk ended before it started\(cause)"
+        case .running(let started):
+            status.started = started ?? status.started
+        case .passed:
+            (status.exit, status.reason) = (nil, "its exit code is missing from the log")
+        case .unknown:
+            // A chunk exits with 1 for any member's failure.
+            if status.exit?.code == 1 { status.exit = nil }
+        }
+    }
+
+    private func applyProgress(_ trace: MemberTrace, to status: inout TaskStatus) {
+        switch trace {
+        case _ where status.state == .queued: break
+        case .ended(let end):
+            apply(end, to: &status)
+            status.state = end.isSuccess ? .complete : end.cause == .stopped ? .canceled : .failed
+            // The chunk is the unit of recovery, so the member may still run again.
+            (status.isUnconfirmed, status.waitsFor) = (true, nil)
+        case .running(let started): status.started = started ?? status.started
+        case .passed: break
+        case .unknown where position == 0: break
+        case .notStarted, .unknown:
+            (status.state, status.started) = (.queued, nil)
+            status.waitsFor = status.waitsFor ?? "the earlier members of its chunk"
+        }
+    }
+
+    private func apply(_ end: ChunkLog.End, to status: inout TaskStatus) {
+        status.exit = ExitStatus(code: end.exitCode, wasOutOfMemory: end.cause == .outOfMemory)
+        (status.started, status.ended) = (end.started, end.ended)
+        switch end.cause {
+        case .exited: status.reason = ""
+        case .outOfMemory: status.reason = "out of memory"
+        case .timedOut:
+            status.reason = "\(TaskOutcome.runTimeIsUp) of \(status.spec.timeout?.seconds ?? 0) s"
+        case .stopped: break
+        }
+    }
+}
+
+extension ArrayMember {
+    /// Finds a member; `nil` if the array has no such index.
+    init?(_ index: UInt32, of id: TaskID, _ array: ArraySpec) {
+        guard let place = array.indices.position(of: index) else { return nil }
+        let (number, position) = place.quotientAndRemainder(dividingBy: array.chunkSize)
+        self.init(
+            chunk: ChunkID(array: id, number: number), index: index, position: position,
+            chunkSize: min(array.chunkSize, array.indices.count - number * array.chunkSize))
+    }
+}
+
+/// What the log of a chunk says about one of its members.
+enum MemberTrace: Hashable, Sendable {
+    /// Nothing: the log is empty, or cannot be read.
+    case unknown
+    /// The log ends with an earlier member.
+    case notStarted
+    /// The log ends with this member, which started at this time if that was read.
+    case running(WallTime?)
+    /// A later member has started, and this one's end was not read.
+    case passed
+    case ended(ChunkLog.End)
+
+    init(of position: Int, in log: ChunkLog, started: WallTime? = nil) {
+        if let end = log.ends[position] {
+            self = .ended(end)
+        } else if log.running == position {
+            self = .running(started)
+        } else if let latest = log.running ?? log.ends.lastIndex(where: { $0 != nil }) {
+            self = latest > position ? .passed : .notStarted
+        } else {
+            self = .unknown
+        }
+    }
+
+    /// Whether the earlier part of the log could add nothing.
+    var isCertain: Bool {
+        switch self {
+        case .notStarted, .ended, .running(.some): true
+        case .unknown, .passed, .running(nil): false
+        }
+    }
+}
+
+extension TaskStatus {
+    /// The state in which the array counts a member of this chunk, which has ended.
+    func state(ofMemberAt position: Int) -> TaskState {
+        guard state == .failed, let failed = outputs.failedMembers, failed.count > 0 else {
+            return state
+        }
+        return failed.contains(position) ? .failed : .complete
+    }
+}

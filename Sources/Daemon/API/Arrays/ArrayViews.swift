@@ -1,0 +1,65 @@
+import Cluster
+import ControlAPI
+import Model
+
+extension TaskView {
+    /// The view of a member's status, under the member's own ID.
+    func naming(_ member: ArrayMember?) -> TaskView {
+        guard let member else { return self }
+        var view = self
+        view.id = member.name.description
+        view.member = MemberView(
+            array: member.name.array, index: member.index, chunk: member.chunk.number)
+        return view
+    }
+
+    /// The view of an array, with the members that failed or were lost.
+    func naming(failures: MemberIndices) -> TaskView {
+        var view = self
+        view.array?.failedIndices = failures.isEmpty ? nil : failures.description
+        return view
+    }
+}
+
+extension ArrayProgressView {
+    /// The progress of an array; `nil` for any other task.
+    init?(_ task: TaskStatus) {
+        guard let spec = task.spec.array, let array = task.array else { return nil }
+        let counts = TaskState.allCases.map { ($0.rawValue, array.counts[$0] ?? 0) }
+        self.init(
+            members: spec.indices.count, chunks: spec.chunkCount,
+            counts: Dictionary(uniqueKeysWithValues: counts), stopReason: array.stopReason)
+    }
+}
+
+extension ChunkView {
+    /// What the API shows of a chunk that has ended; `nil` for any other task.
+    init?(_ task: TaskStatus) {
+        guard let chunk = task.spec.chunk else { return nil }
+        self.init(
+            number: chunk.number, indices: chunk.indices.description, state: task.state.rawValue)
+        if task.state == .failed || task.state == .lost {
+            let failed = chunk.indices.indices.filter { task.state(ofMemberAt: $0) != .complete }
+            failedIndices = MemberIndices(rising: failed.map { chunk.indices[$0] }).description
+        }
+        (exitCode, reason) = (task.exit?.code, task.reason)
+        node = task.nodeName ?? task.node.map { "\($0)" }
+        outputs = OutputsView(task.outputs)
+        hasOutput = task.mayHaveOutput
+    }
+}
+
+extension TaskStatus {
+    /// False for a chunk that is known to have written nothing; only a complete one surely says so.
+    var mayHaveOutput: Bool { state != .complete || outputs.log != nil || outputs.isLogUnstored }
+}
+
+extension DependencyStatusView {
+    /// What the API shows of a dependency.
+    init(_ status: DependencyStatus) {
+        self.init(
+            task: "\(status.dependency.parent)", condition: status.dependency.condition.name,
+            upload: status.dependency.upload, state: status.parentState?.rawValue,
+            met: status.isMet)
+    }
+}

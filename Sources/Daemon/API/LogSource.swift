@@ -1,0 +1,118 @@
+import Cluster
+import Model
+
+/// Reads the log of a task or of a chunk, from one attempt to the next.
+struct LogSource: Sendable {
+    let server: APIServer
+    /// The task, or the chunk as a task.
+    let task: TaskID
+    /// The chunk, whose log outlives its row in the table.
+    var chunk: ChunkID?
+
+    /// The fencing token of an attempt that has begun, by its number; `name` is the user's for the task.
+    func token(ofAttempt number: Int, name: String) async throws -> FencingToken {
+        let attempts = try await status(waitAtMost: .zero) { _ in true }?.attempts ?? []
+        // One that never ran has the number of the one before, and no output.
+        guard let attempt = attempts.first(where: { $0.number == number && $0.started != nil })
+        else {
+            throw Refusal(
+                .notFound,
+                "task \(name) has no output for attempt \(number); list its attempts with: client "
+                    + "status \(name)")
+        }
+        return attempt.token
+    }
+
+    /// One excerpt, and the attempt that it belongs to; that is `nil` if nothing has run yet.
+    func excerpt(
+        of wanted: FencingToken?, from start: LogStart, wait: Duration = .zero
+    ) async throws -> (chunk: LogChunk, attempt: FencingToken?) {
+        let request: NodeRequest =
+            chunk.map { .readChunkLog($0, attempt: wanted, from: start, waitAtMost: wait) }
+            ?? .readLog(task, attempt: wanted, from: start, waitAtMost: wait)
+        guard case .log(let chunk, let attempt) = try await server.ask(request) else {
+            throw Refusal(.unavailable, "the log request got no response; try again")
+        }
+        return (chunk, attempt)
+    }
+
+    /// Passes an attempt's entries to `body` until it returns `false`, or the present end is reached.
+    func scan(
+        _ attempt: FencingToken?, from start: LogStart = .at(.beginning),
+        _ body: ([LogEntry]) -> Bool
+    ) async throws {
+        var (chunk, attempt) = try await excerpt(of: attempt, from: start)
+        var end: LogCursor?
+        while body(chunk.entries), !chunk.isEnd, !chunk.entries.isEmpty {
+            if end == nil { end = try await excerpt(of: attempt, from: .end).chunk.next }
+            if let end, chunk.next >= end { return }
+            try Task.checkCancellation()
+            (chunk, attempt) = try await excerpt(of: attempt, from: .at(chunk.next))
+        }
+    }
+
+    /// Looks at the log; whoever follows one that was lost with its node goes on with the next attempt.
+    func look(
+        _ query: LogQuery, _ wanted: FencingToken?, _ start: LogStart, wait: Duration
+    ) async throws -> APIServer.Look {
+        do {
+            return try await read(query, wanted, start, wait: wait)
+        } catch let refusal as Refusal where refusal.code == .unavailable {
+            guard let wanted, query.follows, query.number == nil,
+                let next = try await server.driver.read({ $0.attempt(afterLost: wanted, of: task) })
+            else { throw refusal }
+            return APIServer.Look(
+                chunk: LogChunk(entries: [], next: .beginning, isEnd: false),
+                cursor: AttemptCursor(attempt: next, place: .beginning), hasGap: true,
+                isGapCertain: false)
+        }
+    }
+
+    /// The task or chunk, once it fulfils a condition or the time is up.
+    func status(
+        waitAtMost limit: Duration, until condition: @escaping @Sendable (TaskStatus) -> Bool
+    ) async throws -> TaskStatus? {
+        if let chunk {
+            return try await server.driver.chunk(chunk, waitAtMost: limit, until: condition)
+        }
+        return try await server.driver.task(task, waitAtMost: limit, until: condition)
+    }
+
+    private func read(
+        _ query: LogQuery, _ wanted: FencingToken?, _ start: LogStart, wait: Duration
+    ) async throws -> APIServer.Look {
+        let due = NodeDriver.now + wait
+        let (chunk, attempt) = try await excerpt(of: wanted, from: start, wait: wait)
+        let isGapCertain = chunk.hasGap(after: start)
+        var look = APIServer.Look(
+            chunk: chunk, cursor: AttemptCursor(attempt: attempt, place: chunk.next),
+            hasGap: isGapCertain, isGapCertain: isGapCertain)
+        guard attempt == nil || chunk.isEnd, query.number == nil else {
+            look.hasGap = look.hasGap || chunk.isCut
+            return look
+        }
+        // Not begun, or this attempt is over: the task's end, or its next attempt, tells what follows.
+        let status = try await status(waitAtMost: max(.zero, due - NodeDriver.now)) { status in
+            status.state.isTerminal
+                || (attempt == nil ? status.started != nil : status.token != attempt)
+        }
+        guard let status else { throw APIServer.removed(self.chunk?.array ?? task) }
+        // Said once, when the reader goes on or is done; until then it looks here again.
+        if status.token != attempt || status.state.isTerminal {
+            look.hasGap = look.hasGap || chunk.isCut
+        }
+        if status.token != attempt, status.token != nil {
+            if attempt != nil || status.started != nil || status.state.isTerminal {
+                look.cursor = AttemptCursor(attempt: status.token, place: .beginning)
+            }
+        } else if status.state.isTerminal {
+            look.end = status
+        }
+        return look
+    }
+}
+
+extension LogStart {
+    /// Where a log ends at this moment.
+    static let end = LogStart.lastLines(0, of: nil)
+}

@@ -1,0 +1,164 @@
+import Cluster
+import ControlAPI
+import Hummingbird
+import Model
+import Runner
+
+/// The task or array that runs again whatever of an ended one is not complete.
+struct TaskRetry: Sendable {
+    private(set) var spec: TaskSpec
+    /// How it differs from what the user may expect.
+    private(set) var notices: [String] = []
+
+    /// Plans the retry of a task, of an array, or of the one member of `task` that `only` names.
+    ///
+    /// `incomplete` has the members of an array that failed, were lost or were canceled.
+    init(of task: TaskStatus, incomplete: MemberIndices, only member: UInt32? = nil) throws(Refusal)
+    {
+        spec = task.spec
+        if let member {
+            guard incomplete.position(of: member) != nil else {
+                throw Refusal(
+                    .conflict,
+                    "member \(task.id)_\(member) is complete, or its chunk has not ended, so "
+                        + "there is nothing to retry; see: client status \(task.id)_\(member)")
+            }
+            spec.array?.indices = MemberIndices(member...member)
+        } else {
+            try Self.checkEnd(of: task, incomplete: incomplete)
+            spec.array?.indices = incomplete
+        }
+        spec.dependencies = try Self.remainingDependencies(of: task)
+        let dropped = task.spec.dependencies.count - spec.dependencies.count
+        if dropped > 0 {
+            notices.append(
+                dropped == 1
+                    ? "dropped a dependency that was already met"
+                    : "dropped \(dropped) dependencies that were already met")
+        }
+    }
+
+    /// The trees that a node must have to take the retry in, and what users call them.
+    var trees: [(tree: BlobDigest, name: String)] {
+        [(spec.files?.inputs, "input files"), (spec.array?.entries, "entries")]
+            .compactMap { tree, name in tree.map { ($0.digest, name) } }
+    }
+
+    private static func checkEnd(of task: TaskStatus, incomplete: MemberIndices) throws(Refusal) {
+        guard task.state.isTerminal, !task.isUnconfirmed else {
+            throw Refusal(
+                .conflict,
+                "task \(task.id) has not ended; wait for it with: client wait \(task.id), or cancel "
+                    + "it first")
+        }
+        guard task.state != .complete, task.spec.array == nil || !incomplete.isEmpty else {
+            throw Refusal(
+                .conflict,
+                "nothing in task \(task.id) failed, so there is nothing to retry; to run it again, "
+                    + "use the command line from: client status \(task.id)")
+        }
+        guard incomplete.isWithinBounds else {
+            throw Refusal(
+                .conflict,
+                "the members to retry form more than \(MemberIndices.runsMax) separate ranges; "
+                    + "submit them as several arrays")
+        }
+    }
+
+    /// The dependencies that are still open, or that supply files.
+    private static func remainingDependencies(of task: TaskStatus) throws(Refusal) -> [Dependency] {
+        // A task starts only when all are met, which holds after its parents are collected too.
+        let hasRun = task.started != nil || task.attempts.contains { $0.started != nil }
+        var remaining: [Dependency] = []
+        for status in task.dependencies {
+            let (dependency, isMet) = (status.dependency, status.isMet || hasRun)
+            if isMet, dependency.upload == nil { continue }
+            guard let state = status.parentState else {
+                throw Refusal(
+                    .conflict,
+                    "task \(task.id) needs task \(dependency.parent), which is no longer kept; run "
+                        + "both again")
+            }
+            guard isMet || !state.isTerminal else {
+                throw Refusal(
+                    .conflict,
+                    "task \(task.id) depends on task \(dependency.parent), which ended as "
+                        + "\(state.rawValue), so a retry would be canceled at once; retry that "
+                        + "task, then run this one again with the new ID as its parent")
+            }
+            remaining.append(dependency)
+        }
+        return remaining
+    }
+
+    /// Whether a stored spec is this retry from an earlier request, when other dependencies were open.
+    func isRepeated(by stored: TaskSpec) -> Bool {
+        var stored = stored
+        stored.dependencies = spec.dependencies
+        return stored == spec
+    }
+}
+
+extension APIServer {
+    /// How long a retry waits for the confirmation of an end that is already shown.
+    private static let confirmationWaitMax: Duration = .seconds(5)
+
+    func retry(_ request: Request, _ fragment: String) async throws -> Response {
+        let body: RetryRequest = try await decode(request, orEmpty: RetryRequest())
+        let chosen = try chosenID(body.id)
+        let (original, retry) = try await planRetry(of: fragment)
+        guard chosen != original else {
+            throw InvalidInput("id: a retry is a new task, and needs an ID of its own")
+        }
+        if let chosen, let stored = try await driver.read({ $0.spec(of: chosen) }) {
+            let spec = retry.isRepeated(by: stored) ? stored : retry.spec
+            return try await submit(spec, id: chosen, ack: body.ack, notices: retry.notices)
+        }
+        for (tree, name) in retry.trees where try await !fetch(tree) {
+            throw Refusal(
+                .conflict,
+                "no reachable node stores the \(name) of task \(original) any more; start the "
+                    + "nodes that are down, or submit the task again")
+        }
+        return try await submit(retry.spec, id: chosen, ack: body.ack, notices: retry.notices)
+    }
+
+    private func planRetry(of fragment: String) async throws -> (TaskID, TaskRetry) {
+        let (id, index): (TaskID, UInt32?) =
+            switch try await subject(fragment) {
+            case .task(let id), .array(let id): (id, nil)
+            case .member(let member): (member.chunk.array, member.index)
+            }
+        let task = try await driver.task(id, waitAtMost: APIServer.confirmationWaitMax) {
+            !$0.isUnconfirmed
+        }
+        guard let task else { throw APIServer.removed(id) }
+        let incomplete = try await driver.read {
+            $0.members(of: id, in: [.failed, .lost, .canceled])
+        }
+        return (id, try TaskRetry(of: task, incomplete: incomplete, only: index))
+    }
+
+    /// Stores a tree on this node, as an upload would; returns `false` if no reachable node has it.
+    private func fetch(_ tree: BlobDigest) async throws -> Bool {
+        if await driver.blobs.store.has(tree: tree) { return true }
+        guard case .treeHolders(let holders) = try await ask(.locateTree(tree)) else {
+            return false
+        }
+        var failure: Refusal?
+        for holder in holders {
+            switch await driver.blobs.fetch(.tree(tree), from: holder, progress: { _ in }) {
+            case .complete: return true
+            case .missing: continue
+            case .peerFailed(let cause):
+                failure = Refusal(
+                    .unavailable, "could not fetch the task's inputs (\(cause)); try again")
+            case .storeFailed(let cause):
+                throw Refusal(
+                    .storage, "could not store the task's inputs (\(cause)); use another node")
+            }
+        }
+        if let failure { throw failure }
+        return false
+    }
+}
