@@ -20,6 +20,8 @@ struct NodeRig {
     var refusesWrites = false
     /// Whether the store answers `storeOutputs`, at once and with nothing.
     var storesOutputs = true
+    /// Whether the image store answers that it has no image; otherwise it does not answer.
+    var lacksImages = false
     /// How many writes the disk takes in yet: then the power fails, and nothing answers.
     private var writesLeft: Int
     /// Writes to this space are refused, and all that are asked for before the node is told.
@@ -159,9 +161,12 @@ struct NodeRig {
     }
 
     /// Another node has written this row of a task.
-    mutating func hear(_ row: AttemptRow, of task: TaskID) {
+    mutating func hear(_ row: AttemptRow, of task: TaskID) { hear(.writeAttempt(task, row)) }
+
+    /// Another node has made this change to the table.
+    mutating func hear(_ change: TableEvent) {
         var heard: [NodeEffect] = []
-        node.table(.writeAttempt(task, row), at: now) { heard.append($0) }
+        node.table(change, at: now) { heard.append($0) }
         for event in perform(heard) { step(event) }
     }
 
@@ -189,6 +194,8 @@ struct NodeRig {
             case .container(let id, let command): commands.append((id, command))
             case .blobs(.storeOutputs(let id, _)) where storesOutputs:
                 events.append(.blobs(.outputsStored(id, AttemptOutputs())))
+            case .image(.check(let image)) where lacksImages:
+                events.append(.image(.stock(image, .lacks([]))))
             case .measure(let id, _): measured.append(id)
             case .armGuard(let until): guardDeadline = until
             case .call(let id, let container, let key, let command):

@@ -25,6 +25,15 @@ struct ArrayIndex: Sendable {
         spentRows.set(row.id, isMember: kind == .complete || kind == .canceled)
     }
 
+    /// Takes chunks without a row from the stealer.
+    mutating func withdraw(_ numbers: [Int], of names: PartNames) -> [Action] {
+        numbers.map { number in
+            let task = names.id(ofChunk: number)
+            offers[task] = nil
+            return .scheduler(.withdrawn(task))
+        }
+    }
+
     /// Forgets a row, and returns its chunk; `nil` for any other record.
     mutating func removeRow(_ task: TaskID) -> ChunkID? {
         spentRows.remove(task)

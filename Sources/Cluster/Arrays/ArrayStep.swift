@@ -1,3 +1,4 @@
+import Lock
 import Model
 
 /// What an array needs to know about its node for one step.
@@ -30,6 +31,8 @@ struct ArrayStep {
     var stopped: [Int] = []
     /// Collected chunks whose results will never come.
     var givenUp: [Int] = []
+    /// Whether they count as stopped, and not as lost.
+    var isStopped = false
     /// Whether to fold closed rows into the summary.
     var folds = false
     /// The close of the array to ask the lock for.
@@ -43,4 +46,34 @@ struct ArrayStep {
     private(set) var deadline: Instant?
 
     mutating func wake(at instant: Instant?) { deadline.bringForward(to: instant) }
+
+    /// Turns the step into actions, and notes the chunks for which the lock may answer.
+    func actions(
+        for array: TaskRecord, _ names: PartNames, wall: WallTime, _ index: inout ArrayIndex
+    ) -> [Action] {
+        let id = array.id
+        var actions = index.withdraw(withdrawn, of: names)
+        for offer in offered {
+            let task = names.id(ofChunk: offer.number)
+            index.offers[task] = ChunkID(array: id, number: offer.number)
+            actions.append(
+                .scheduler(.chunkOffered(task, array.spec.resources, waited: offer.waited)))
+        }
+        actions += admitted.map { .reconsider(names.id(ofChunk: $0)) }
+        let stop = TaskOutcome(kind: .canceled)
+        for number in stopped {
+            let task = names.id(ofChunk: number)
+            index.closing[task] = ChunkID(array: id, number: number)
+            actions.append(.lock(.close(task, nil, stop, birth: names.birth(ofChunk: number))))
+        }
+        for number in givenUp {
+            let loss = TaskOutcome(kind: .lost, reason: "the nodes that had its result were lost")
+            let chunk = ChunkID(array: id, number: number)
+            actions.append(
+                .table(.closeChunk(chunk, isStopped ? stop : loss, token: nil, wall: wall)))
+        }
+        if folds { actions.append(.table(.fold(id))) }
+        if let outcome { actions.append(.lock(.close(id, nil, outcome, birth: array.birth))) }
+        return isChanged ? actions + [.observe(.taskChanged(id))] : actions
+    }
 }

@@ -73,7 +73,7 @@ struct TaskArrays: Sendable {
         guard var array = tracked.removeValue(forKey: task) else { return [] }
         index.count(task, as: nil)
         deadlines[task] = nil
-        return withdraw(array.withdrawAll(), array.names)
+        return index.withdraw(array.withdrawAll(), of: array.names)
     }
 
     /// Takes in what an array's dependencies have come to.
@@ -178,9 +178,11 @@ struct TaskArrays: Sendable {
         let step = tracked[id]?.step(context, table) {
             $0.state.isTerminal || !scheduler.isUnattended($0, membership)
         }
-        guard let step, let record = table.record(id) else { return [] }
+        guard let step, let record = table.record(id), let names = tracked[id]?.names else {
+            return []
+        }
         schedule(id, after: step)
-        return actions(for: step, record, wall: clock.time(at: now))
+        return step.actions(for: record, names, wall: clock.time(at: now), &index)
     }
 
     // MARK: Queries
@@ -294,45 +296,5 @@ struct TaskArrays: Sendable {
         guard let due = step.deadline, deadlines[id].map({ due < $0 }) ?? true else { return }
         deadlines[id] = due
         timers.insert(id, due: due)
-    }
-
-    private mutating func withdraw(_ numbers: [Int], _ names: PartNames) -> [Action] {
-        numbers.map { number in
-            let task = names.id(ofChunk: number)
-            index.offers[task] = nil
-            return .scheduler(.withdrawn(task))
-        }
-    }
-
-    private mutating func actions(for step: ArrayStep, _ record: TaskRecord, wall: WallTime)
-        -> [Action]
-    {
-        let id = record.id
-        guard let names = tracked[id]?.names else { return [] }
-        var actions = withdraw(step.withdrawn, names)
-        for offer in step.offered {
-            let task = names.id(ofChunk: offer.number)
-            index.offers[task] = ChunkID(array: id, number: offer.number)
-            actions.append(
-                .scheduler(.chunkOffered(task, record.spec.resources, waited: offer.waited)))
-        }
-        actions += step.admitted.map { .reconsider(names.id(ofChunk: $0)) }
-        let stopped = TaskOutcome(kind: .canceled)
-        for number in step.stopped {
-            let task = names.id(ofChunk: number)
-            index.closing[task] = ChunkID(array: id, number: number)
-            actions.append(.lock(.close(task, nil, stopped, birth: names.birth(ofChunk: number))))
-        }
-        for number in step.givenUp {
-            let lost = TaskOutcome(kind: .lost, reason: "the nodes that had its result were lost")
-            let outcome = tracked[id]?.isStopped == true ? stopped : lost
-            let chunk = ChunkID(array: id, number: number)
-            actions.append(.table(.closeChunk(chunk, outcome, token: nil, wall: wall)))
-        }
-        if step.folds { actions.append(.table(.fold(id))) }
-        if let outcome = step.outcome {
-            actions.append(.lock(.close(id, nil, outcome, birth: record.birth)))
-        }
-        return step.isChanged ? actions + [.observe(.taskChanged(id))] : actions
     }
 }

@@ -115,6 +115,7 @@ struct TrackedArray: Sendable {
         _ context: ArrayContext, _ table: TableReplica, isAttended: (TaskRecord) -> Bool
     ) -> ArrayStep {
         var step = ArrayStep()
+        step.isStopped = isStopped
         let id = names.array
         offerChunks(context, into: &step)
         closer.fold(isNeeded: table.hasUnfoldedChunks(of: id), context, into: &step)
