@@ -6,7 +6,7 @@ struct ArrayIndex: Sendable {
     var offers: [TaskID: ChunkID] = [:]
     /// The chunks that the lock was asked to close, and that may have no row.
     var closing: [TaskID: ChunkID] = [:]
-    private var rows: [TaskID: ChunkID] = [:]
+    private(set) var rows: [TaskID: ChunkID] = [:]
     /// The complete and stopped rows, which await collection.
     private var spentRows: Set<TaskID> = []
     /// The arrays without a close; those that have started; those whose chunks this node wants.

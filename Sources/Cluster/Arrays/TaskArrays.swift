@@ -193,6 +193,11 @@ struct TaskArrays: Sendable {
             ?? index.offers[task].flatMap { table.record($0.array)?.queuedChunk($0.number) }
     }
 
+    /// The task that clients know: the array for a chunk, and any other task itself.
+    func owner(of task: TaskID) -> TaskID {
+        (index.offers[task] ?? index.rows[task])?.array ?? task
+    }
+
     /// Whether a record is a chunk of a canceled array.
     func isCanceled(_ record: TaskRecord) -> Bool {
         record.spec.chunk.flatMap { tracked[$0.array]?.isCanceled } ?? false

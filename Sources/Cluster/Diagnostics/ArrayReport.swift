@@ -33,19 +33,29 @@ struct ArrayReport {
     }
 
     /// The chunk that best shows why nodes do not run the array: one that they have given back.
-    var troubledChunk: ChunkID? {
+    var requeuedChunk: ChunkID? {
         guard array.outcome == nil, let number = array.progress.requeued.first else { return nil }
         return ChunkID(array: array.names.array, number: number)
     }
 
     /// Completes the status of the array's record, or of one of its chunks.
-    func complete(_ task: inout TaskStatus) {
+    ///
+    /// `row` gives the status of a chunk's row: the array shows what holds up its lowest open one.
+    func complete(_ task: inout TaskStatus, row: (ChunkID) -> TaskStatus?) {
         if let chunk = task.spec.chunk { return complete(chunk: &task, number: chunk.number) }
         task.array = status
         task.started = array.started
         task.isUnconfirmed = array.outcome != nil && !array.hasEnded
         if array.isRunning { task.state = .running }
-        if array.outcome == nil, !array.isStopped { task.waitsFor = task.waitsFor ?? parallelLimit }
+        guard array.outcome == nil else { return }
+        let lowest = array.progress.closed.firstMissing(from: 0)
+        if let chunk = row(ChunkID(array: task.id, number: lowest)), !chunk.state.isTerminal {
+            if chunk.started == nil { task.reason = lastFailureToStart(of: chunk) }
+            if let member = chunk.spec.chunk?.indices.first, let cause = chunk.waitsFor {
+                task.waitsFor = task.waitsFor ?? "member \(member): \(cause)"
+            }
+        }
+        if !array.isStopped { task.waitsFor = task.waitsFor ?? parallelLimit }
     }
 
     private func complete(chunk task: inout TaskStatus, number: Int) {
@@ -55,6 +65,11 @@ struct ArrayReport {
         task.state = .canceled
         task.waitsFor = nil
         task.reason = array.stopReason ?? ""
+    }
+
+    private func lastFailureToStart(of chunk: TaskStatus) -> String {
+        chunk.attempts.last { $0.phase.isTerminal }.flatMap { $0.started == nil ? $0.reason : nil }
+            ?? ""
     }
 
     /// The state of the members whose chunks have not begun.

@@ -11,6 +11,8 @@ struct PlacementReport {
     let node: NodeID
     let members: [NodeStatus]
     let scheduler: Scheduler
+    /// The task or array for which this node keeps room.
+    let favored: TaskID?
     let images: ImageReplica
     let quorumLoss: QuorumLoss?
     /// See `StatusReport.absentHolder`.
@@ -66,7 +68,7 @@ struct PlacementReport {
         if let obstacle { return obstacle }
         let isLocal = member.id == node
         if isLocal, !isLeaseHeld { return "the node has no lease: the lock's voters do not answer" }
-        if isLocal, scheduler.stealer.favored == record.id {
+        if isLocal, favored == record.spec.owningArray ?? record.id {
             return "the node has no room yet, and takes no other task until this one fits"
         }
         guard (member.reserved + record.spec.resources).fits(within: member.capacity) else {
@@ -78,7 +80,7 @@ struct PlacementReport {
     /// What only this node knows about its own free resources.
     private var localReason: String {
         let stealer = scheduler.stealer
-        if let favored = stealer.favored {
+        if let favored {
             return "the node is keeping room for task \(favored), which has waited longer"
         }
         if stealer.isBlockedByOveruse(record.spec.resources) {

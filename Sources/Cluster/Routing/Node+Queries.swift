@@ -68,7 +68,9 @@ extension Node {
     private func status(of record: TaskRecord, _ quorumLoss: QuorumLoss?) -> TaskStatus {
         var status = StatusReport.task(record, quorumLoss, membership, scheduler)
         dependencies(of: record).complete(&status)
-        arrays.report(record.spec.owningArray ?? record.id)?.complete(&status)
+        arrays.report(record.spec.owningArray ?? record.id)?.complete(&status) { chunk in
+            table.chunkRow(chunk).map { StatusReport.task($0, quorumLoss, membership, scheduler) }
+        }
         return status
     }
 
@@ -109,8 +111,9 @@ extension Node {
         let quorumLoss = QuorumLoss(lock, membership)
         let array = arrays.report(record.id)
         return PlacementReport(
-            record: array?.troubledChunk.flatMap(table.chunkRow) ?? record,
+            record: array?.requeuedChunk.flatMap(table.chunkRow) ?? record,
             arrayObstacle: array?.obstacle, node: id, members: nodes(at: now), scheduler: scheduler,
+            favored: scheduler.stealer.favored.map { arrays.owner(of: $0) },
             images: images, quorumLoss: quorumLoss,
             absentHolder: StatusReport.absentHolder(of: record, quorumLoss, membership, scheduler),
             awaitedParents: dependencies(of: record).obstacle,
