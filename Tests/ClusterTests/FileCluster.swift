@@ -30,6 +30,9 @@ final class FileCluster {
     private(set) var machines: [Machine] = []
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private(set) var replies: [RequestID: NodeReply] = [:]
+    /// Decides by its sender, receiver and description whether a packet is lost; needs `isReadable`.
+    var loses: ((_ sender: Int, _ receiver: Int, _ packet: String) -> Bool)?
+    private let isReadable: Bool
     private let mutation: NodeMutation?
     private var events: [(node: Int, event: NodeEvent)] = []
     private var counter: UInt64 = 0
@@ -38,7 +41,10 @@ final class FileCluster {
     static let treeBytes: UInt64 = 100
 
     /// Forms a cluster; the nodes in `older` announce no feature level.
-    init(_ count: Int, older: Set<Int> = [], mutation: NodeMutation? = nil) throws {
+    init(
+        _ count: Int, older: Set<Int> = [], mutation: NodeMutation? = nil, isReadable: Bool = false
+    ) throws {
+        self.isReadable = isReadable
         self.mutation = mutation
         for index in 0..<count { try add(older.contains(index) ? .initial : .current) }
         run(for: .seconds(8))
@@ -98,6 +104,7 @@ final class FileCluster {
         configuration.labels = ["node=\(index)"]
         configuration.features = machine.features
         configuration.mutation = mutation
+        if isReadable { configuration.signatures = UnencryptedSignatures() }
         machine.core = RunningNode(
             try Node(boot: boot, configuration: configuration, origin: origin, at: now))
         machine.blobCommands = []
@@ -134,6 +141,12 @@ final class FileCluster {
     func tell(_ index: Int, _ event: NodeEvent) {
         events.append((index, event))
         settle()
+    }
+
+    /// Calls into a node, and performs the effects.
+    func drive(_ index: Int, _ body: (inout Node, (NodeEffect) -> Void) -> Void) {
+        machines[index].core?.ask { body(&$0) { perform($0, of: index) } }
+        tell(index, .deadlineReached)
     }
 
     func ask(_ index: Int, _ request: NodeRequest) -> RequestID {
@@ -207,6 +220,9 @@ final class FileCluster {
         switch effect {
         case .send(let bytes, let target, _, let channel):
             guard let receiver = self.index(of: target) else { return }
+            if let loses, loses(index, receiver, PacketInspection.describe(bytes, via: channel)) {
+                return
+            }
             events.append(
                 (receiver, .received(bytes, from: FileCluster.address(index), via: channel)))
         case .persist(let writes, let ticket):
