@@ -6,6 +6,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 # The commit that later versions must stay compatible with.
 released=a8f379f
 # The programs of a node at that commit.
+# shellcheck disable=SC2034
 released_programs=(daemon client magpie-launch magpie-guard)
 
 # Settings for the caller's own cluster must not reach a test's nodes.

@@ -177,7 +177,7 @@ struct OrdinaryUserTests {
 
     /// The runner's own tests, run by an ordinary user: what keeps leases, stops tasks, and joins them.
     @Test(arguments: [
-        "GuardTests", "StopTests", "ProcessTests",
+        "GuardTests", "StopTests", "ProcessTests", "ChunkTests",
         "CallTests/.*(the task's user|has started ends|with their task)",
         "ContainerTests/.*(outlives|without a bundle|daemon was away|missing|exit code)",
     ])

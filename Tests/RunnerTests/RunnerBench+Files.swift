@@ -23,6 +23,27 @@ extension RunnerBench {
         return tree
     }
 
+    /// An image that borrows the host's `/usr`, with a program in its working directory.
+    func inImage(_ spec: TaskSpec, _ settings: String) async throws -> TaskSpec {
+        let files = try ImageBench()
+        try files.shell(
+            #"""
+            umask 022; mkdir -p root/etc root/usr root/app; cd root
+            for name in bin lib lib64; do ln -s usr/$name $name; done
+            echo fox:x:4242:4343::/:/bin/sh >etc/passwd
+            printf '#!/bin/sh\necho image $PWD\n' >app/server; chmod 755 app/server
+            tar cf ../layer .
+            """#)
+        let layout = try files.layout(
+            "layout", layers: [Files.read(files.path + "/layer") ?? []],
+            configuration: #"{"WorkingDir":"/app"\#(settings)}"#)
+        let image = try await runner.images.import(layout, as: imageName("box"))
+        var spec = spec
+        spec.rootfs = .image(try imageName("box"), image)
+        spec.volumes = [VolumeMount(source: "/usr", target: "/usr", isReadOnly: true)]
+        return withExtendedLifetime(files) { spec }
+    }
+
     /// A task that runs a script among these inputs.
     func task(_ script: String, inputs: FileTree? = nil, downloads: [String] = []) -> TaskSpec {
         var spec = TaskSpec.uncapped("sh", "-ec", script)

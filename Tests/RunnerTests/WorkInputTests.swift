@@ -13,29 +13,6 @@ import Testing
 struct WorkInputTests {
     private static let job = #"printf '#!/bin/sh\necho sent $PWD\n' >job; chmod 755 job"#
 
-    /// An image that borrows the host's `/usr`, with a program in its working directory.
-    private func inImage(_ spec: TaskSpec, _ bench: RunnerBench, _ settings: String) async throws
-        -> TaskSpec
-    {
-        let files = try ImageBench()
-        try files.shell(
-            #"""
-            umask 022; mkdir -p root/etc root/usr root/app; cd root
-            for name in bin lib lib64; do ln -s usr/$name $name; done
-            echo fox:x:4242:4343::/:/bin/sh >etc/passwd
-            printf '#!/bin/sh\necho image $PWD\n' >app/server; chmod 755 app/server
-            tar cf ../layer .
-            """#)
-        let layout = try files.layout(
-            "layout", layers: [Files.read(files.path + "/layer") ?? []],
-            configuration: #"{"WorkingDir":"/app"\#(settings)}"#)
-        let image = try await bench.runner.images.import(layout, as: imageName("box"))
-        var spec = spec
-        spec.rootfs = .image(try imageName("box"), image)
-        spec.volumes = [VolumeMount(source: "/usr", target: "/usr", isReadOnly: true)]
-        return withExtendedLifetime(files) { spec }
-    }
-
     @Test func `the files belong to the task's user, who can write among them`() async throws {
         try await RunnerBench.run { bench in
             let base = bench.task(
@@ -49,7 +26,7 @@ struct WorkInputTests {
                 rows.append((spec, owner))
             }
             add(base, "0:0") { $0.isRootReadOnly = true }
-            let image = try await inImage(base, bench, #","User":"fox""#)
+            let image = try await bench.inImage(base, #","User":"fox""#)
             if RootlessUser.current?.hasOtherUsers != false {
                 add(base, "77:88") { $0.user = "77:88" }
                 add(image, "4242:4343") { _ in }
@@ -118,8 +95,8 @@ struct WorkInputTests {
             base.files = TaskFiles(inputs: try bench.upload(Self.job), fallbackProgram: "job")
             var elsewhere = base
             elsewhere.workingDirectory = "/tmp"
-            let image = try await inImage(base, bench, "")
-            let shell = try await inImage(base, bench, #","Entrypoint":["sh"]"#)
+            let image = try await bench.inImage(base, "")
+            let shell = try await bench.inImage(base, #","Entrypoint":["sh"]"#)
             let rows: [(TaskSpec, String, String)] = [
                 (base, "./job", "./job: sent /work"), (base, "../x/job", "/work/job: sent /work"),
                 (base, "./tmp", "/work/job: sent /work"), (base, "./bin/pwd", "./bin/pwd: /"),
@@ -137,6 +114,36 @@ struct WorkInputTests {
                 #expect(outputs.files == nil && outputs.failure == nil)
                 #expect(Files.exists(bench.paths(id).work.root) == expected.contains("sent"))
             }
+        }
+    }
+
+    @Test func `parents' outputs go over the inputs in order, and are not outputs again`()
+        async throws
+    {
+        try await RunnerBench.run { bench in
+            let parts = try ["echo 1 | tee a >out/f", "echo 2 | tee b out/f >out/g", "echo 3 >c"]
+                .map {
+                    try bench.upload("mkdir out; \($0)").digest
+                }
+            var spec = bench.task(
+                "grep -r . | sort; echo n >out/new", inputs: try bench.upload("echo 0 | tee a >own")
+            )
+            if RootlessUser.current?.hasOtherUsers != false { spec.options.user = "77:88" }
+            // The container has `sh`, which alone would make it run without files.
+            spec.files?.fallbackProgram = "sh"
+            let parent = bench.newID().task
+            spec.files?.imports = [
+                ImportedFiles(parent: parent, trees: [parts[0]], path: ""),
+                ImportedFiles(parent: parent, trees: [], path: ""),
+                ImportedFiles(parent: parent, trees: parts, path: "out/f"),
+            ]
+            let (_, text, outputs) = try await bench.complete(spec)
+            #expect(text == "a:1\nout/f:2\nown:0\n")
+            #expect(try bench.listing(outputs.files) == ["out/", "out/new=n"])
+            spec.files?.imports[2].path = "out/none"
+            let failure = try await bench.failure(spec)
+            let words = "'out/none' is not among the outputs of task \(parent)"
+            #expect(failure.code == 125 && failure.message.hasPrefix(words))
         }
     }
 

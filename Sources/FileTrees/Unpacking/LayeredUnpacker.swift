@@ -22,6 +22,7 @@ package struct LayeredUnpacker {
     ///   - source: Has the tree's blobs.
     ///   - admit: Is told the part's size before anything is written, and may refuse it.
     /// - Returns: Whether the tree has anything there; if not, nothing was written.
+    /// - Throws: `FileTreeError`, or the error of `source` or `admit`; some entries may be in place.
     @discardableResult
     package func add(
         _ manifest: TreeManifest, below path: TreePath = .root, from source: some BlobSource,

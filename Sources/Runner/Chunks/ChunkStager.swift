@@ -46,7 +46,7 @@ struct ChunkStager: Sendable {
         try entries.read(chunk.indices, in: tree, from: blobs.reader(of: tree)) { try body($0, $1) }
     }
 
-    /// The program's path without links. Without it the chunk is left to other nodes.
+    /// The program's path without links; if it is unusable, the chunk is left to other nodes.
     private func usableProgram(for plan: ContainerPlan) throws(WorkInputs.Failure) -> String {
         var status = stat()
         guard let program, stat(program, &status) == 0 else {
