@@ -27,24 +27,57 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # Where Scripts/build and Scripts/test put the optimised programs.
 release=$root/.build/release
 
+# See `precompile_headers`.
+precompiled=$root/.build/standard-headers.pch
+
 # The flags of every optimised build, so the programs that are tested are the ones that ship. Installed programs are
 # stripped, so debug information would only slow the build. The last flag shortens a daemon's start by a sixth.
 optimised=(
-    -c release -debug-info-format none
+    -c release -debug-info-format none --disable-xctest --disable-index-store
+    -Xcxx -include-pch -Xcxx "$precompiled"
     -Xswiftc -Xfrontend -Xswiftc -disable-concrete-type-metadata-mangled-name-accessors
 )
 
+# Prints the directory of the compilers that `swift` uses. The PATH may lead to others.
+toolchain() {
+    local resources
+    resources=$(swift -print-target-info | sed -n 's/.*"runtimeResourcePath": "\(.*\)".*/\1/p')
+    printf '%s\n' "${resources%/lib/swift}/bin"
+}
+
 # swift_build FLAGS: runs `swift build`. With jemalloc and huge pages the compiler is about a tenth faster.
 swift_build() {
-    local allocator=()
+    local settings=()
     if PATH=$PATH:/sbin ldconfig -p 2>/dev/null | grep -F libjemalloc.so.2 >/dev/null; then
-        allocator=(LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always)
+        settings=(LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always)
     fi
-    env "${allocator[@]}" swift build "$@"
+    if is_optimised "$@"; then
+        settings+=("MAGPIE_TOOLCHAIN=$(toolchain)" "SWIFT_EXEC=$root/Scripts/swiftc")
+        settings+=("SWIFT_EXEC_MANIFEST=$(toolchain)/swiftc")
+    fi
+    env "${settings[@]}" swift build "$@"
+}
+
+# is_optimised FLAGS: whether these flags of `swift build` are those of an optimised build.
+is_optimised() {
+    [[ " $* " == *" ${optimised[*]} "* ]]
+}
+
+# Precompiles the standard headers that the 500 C++ files of BoringSSL include, unless the last result is still valid.
+#
+# The flags are those that SwiftPM gives these files; clang rejects the result if they differ.
+precompile_headers() {
+    local clang=("$(toolchain)/clang" -x c++-header -std=c++17 -O2 -fPIC -fblocks) headers=${precompiled%.pch}.h
+    "${clang[@]}" -include-pch "$precompiled" -fsyntax-only /dev/null 2>/dev/null && return
+    mkdir -p "${precompiled%/*}"
+    printf '#include <%s>\n' algorithm array atomic functional iterator limits memory optional string_view \
+        type_traits utility >"$headers"
+    "${clang[@]}" -fpch-instantiate-templates "$headers" -o "$precompiled"
 }
 
 # build_shipped FLAGS: runs `swift build` on the programs of a node, which have no mutation switches.
 build_shipped() {
+    ! is_optimised "$@" || precompile_headers
     MAGPIE_BUILD=shipped swift_build --package-path "$root" "$@"
 }
 
