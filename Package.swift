@@ -26,11 +26,16 @@ func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(name: name, dependencies: dependencies, swiftSettings: settings)
 }
 
-/// The test targets that simulate whole clusters in their own code.
+/// The test targets that are optimised: `Scripts/soak` spends its time in their own code.
 ///
 /// Optimising any other would take longer than it saves when its tests run. So would LLVM's passes for
 /// these: most of the gain comes from specialising generics.
-let optimisedTests: Set = ["GossipTests", "RaftTests", "LockTests", "ClusterTests"]
+let optimisedTests: Set = ["RaftTests"]
+
+/// The virtual cluster of a test target, in a module of its own so that it is optimised.
+func harness(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
+    .target(name: name, dependencies: dependencies, path: "Tests/\(name)", swiftSettings: settings)
+}
 
 func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [])
     -> Target
@@ -245,9 +250,11 @@ let package = Package(
         tests("FuzzTests", ["Model", "Fuzzing"], exclude: ["Corpus"]),
         tests("CRDTTests", ["CRDT", "LatticeLaws"]),
         tests("GossipFixtures", ["Model", "Gossip"]),
-        tests("GossipTests", ["Model", "Gossip", "GossipFixtures"]),
+        harness("GossipHarness", ["Model", "Gossip"]),
+        tests("GossipTests", ["Model", "Gossip", "GossipFixtures", "GossipHarness"]),
         tests("RaftTests", ["Model", "Raft"], exclude: ["Transcripts"]),
-        tests("LockTests", ["Model", "Raft", "Lock"]),
+        harness("LockHarness", ["Model", "Raft", "Lock"]),
+        tests("LockTests", ["Model", "Raft", "Lock", "LockHarness"]),
         tests(
             "ClusterTests", ["Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "LatticeLaws"]),
         tests("FileTreesTests", ["Model", "FileTrees"]),
@@ -313,7 +320,7 @@ let package = Package(
 let coreRoots: Set = [
     "ModelTests", "CRDTTests", "GossipTests", "RaftTests", "LockTests", "ClusterTests",
     "SimulationTests", "ArchitectureTests", "LatticeLaws", "SimulationHarness", "Simulate",
-    "SimulateProgram",
+    "SimulateProgram", "GossipHarness", "LockHarness",
 ]
 
 /// Drops the targets, products and libraries that the targets named `roots` do not need.

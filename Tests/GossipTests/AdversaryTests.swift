@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// Packets of every kind, damaged in every way: nothing happens but that one is counted.
 @Suite struct AdversaryTests {

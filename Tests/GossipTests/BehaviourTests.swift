@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// What many memberships do together, over seeded networks.
 @Suite struct BehaviourTests {

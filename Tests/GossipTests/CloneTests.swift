@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// A copy of a data directory runs elsewhere: the younger of the two stops, and nobody else suffers.
 @Suite struct CloneTests {

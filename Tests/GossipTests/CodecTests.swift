@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// One message of each kind, and statements of every shape.
 enum Samples {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// Two members are copied one after the other, each copy is believed while its original is cut off,
 /// and ends: both know each other by a copy's address then, and take each other for a former life.

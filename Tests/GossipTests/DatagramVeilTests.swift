@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// What members say in datagrams is theirs alone.
 @Suite struct DatagramVeilTests {

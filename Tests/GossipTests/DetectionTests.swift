@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// How soon the dead are noticed, and how long the living may be silent; profile `lan`.
 ///

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// Who is shut out by the lock is heard by nobody any more, and comes back under no token.
 @Suite struct EvictionTests {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// What floods can't do: silence others, fill disks, or make one node work for ever.
 @Suite struct FloodTests {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// The first probe between two members that have nothing to tell each other.
 @Suite struct GreetingTests {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// How soon members believe in each other again once what kept them apart is over.
 @Suite struct HealingTests {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// Tokens are counted and taken back where they were made, and nowhere else.
 @Suite struct JoinTokenTests {

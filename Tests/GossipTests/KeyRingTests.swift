@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 @Suite struct KeyRingTests {
     private let scheme = CheapSignatures()

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 @Suite struct MembershipTests {
     private func address(_ number: Int) -> PeerAddress { GossipBench.address(number) }

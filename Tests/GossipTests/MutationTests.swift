@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// Known bugs of other implementations, put back one by one: the suite must be able to notice each.
 @Suite struct MutationTests {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// Many that join at once: their hosts tell them of each other, and nobody gossips about them to them.
 @Suite struct NewcomerTests {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// What members that agree say to each other, and what they spare.
 @Suite struct QuietTests {

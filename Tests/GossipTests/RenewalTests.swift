@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// A node gets another key and stays who it is; the one before is worth nothing.
 @Suite struct RenewalTests {

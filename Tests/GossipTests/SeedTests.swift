@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// Members that restart at new addresses, with nothing but seeds to find each other.
 @Suite struct SeedTests {

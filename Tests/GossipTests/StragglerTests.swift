@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// The last member notices a death soon after the others, whatever it has missed; profile `lan`.
 @Suite struct StragglerTests {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// What the holder of one stolen node key, or a mere eavesdropper, can not do.
 @Suite struct ThiefTests {

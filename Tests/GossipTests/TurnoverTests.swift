@@ -4,6 +4,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 /// Nodes come and go in great number, and a few stay.
 @Suite struct TurnoverTests {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Gossip
+@testable import GossipHarness
 
 private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64(number))) }
 

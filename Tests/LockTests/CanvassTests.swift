@@ -3,6 +3,7 @@ import Raft
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 
 /// Whoever is to begin the lock anew asks the others first; and what becomes of two locks all the same.
 @Suite struct CanvassTests {

@@ -3,6 +3,7 @@ import Raft
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 
 /// The lock's disk use: bounded, however many tasks there ever were.
 @Suite struct CompactionTests {

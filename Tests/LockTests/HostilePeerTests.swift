@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 @testable import Raft
 
 /// Bounds of what peers, disks and time can make a lock remember or believe.

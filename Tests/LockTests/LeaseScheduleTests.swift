@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 @testable import Raft
 
 /// Leases, schedule by schedule; `Docs/Internals/Safety.md` names the rule that each one tests.

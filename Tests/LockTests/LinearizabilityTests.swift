@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 
 /// The checker on histories of which the verdict is known, and on locks with a broken rule.
 @Suite struct LinearizabilityTests {

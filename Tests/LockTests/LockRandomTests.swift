@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 
 /// Random schedules: loss, doubling, lateness, partitions, freezes, crashes, drifting clocks.
 @Suite struct LockRandomTests {

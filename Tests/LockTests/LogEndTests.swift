@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 @testable import Raft
 
 /// Who starts heeds how far the voters' logs go, for a lease at most.

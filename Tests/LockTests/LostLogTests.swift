@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 @testable import Raft
 
 /// A disk that has lost a part of what its node had promised as a voter.

@@ -3,6 +3,7 @@ import Raft
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 
 /// A lock with nothing to do says little; whoever needs it finds it as soon as ever.
 @Suite struct QuietLockTests {

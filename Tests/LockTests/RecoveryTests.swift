@@ -3,6 +3,7 @@ import Raft
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 
 /// The lock begun anew after the loss of a majority of its voters.
 @Suite struct RecoveryTests {

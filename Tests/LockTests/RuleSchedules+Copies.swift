@@ -1,6 +1,7 @@
 import Model
 
 @testable import Lock
+@testable import LockHarness
 
 // MARK: - Copies of a data directory
 

@@ -1,6 +1,7 @@
 import Model
 
 @testable import Lock
+@testable import LockHarness
 
 /// Nodes that are shut out for good.
 extension RuleSchedules {

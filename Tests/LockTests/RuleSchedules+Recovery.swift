@@ -2,6 +2,7 @@ import Model
 import Raft
 
 @testable import Lock
+@testable import LockHarness
 
 // MARK: - Generations
 

@@ -2,6 +2,7 @@ import Model
 import Raft
 
 @testable import Lock
+@testable import LockHarness
 
 /// For each rule the schedule that breaks without it: what went wrong is returned.
 struct RuleSchedules {

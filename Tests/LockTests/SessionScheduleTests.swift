@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 
 /// Restarts, partitions and requests, schedule by schedule.
 @Suite struct SessionScheduleTests {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Lock
+@testable import LockHarness
 @testable import Raft
 
 /// Voters over time: growth, loss, farewells and restarts.

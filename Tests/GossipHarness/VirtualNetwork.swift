@@ -351,7 +351,7 @@ final class VirtualNetwork {
         var parent = 0
         while true {
             var least = parent
-            for child in [2 * parent + 1, 2 * parent + 2] where child < heap.count {
+            for child in 2 * parent + 1...2 * parent + 2 where child < heap.count {
                 if isBefore(child, least) { least = child }
             }
             if least == parent { return first }
@@ -421,6 +421,11 @@ final class VirtualNetwork {
 
     /// Whether each of these sees exactly these alive.
     func allSee(_ numbers: some Collection<Int>) -> Bool {
+        // `run(for:until:)` asks after every event, so the cheap comparison comes first.
+        let count = numbers.count
+        guard numbers.allSatisfy({ machines[$0].membership?.aliveCount == count }) else {
+            return false
+        }
         let wanted = Set(numbers.map(id))
         return numbers.allSatisfy { number in
             let members = machines[number].membership?.members ?? []
