@@ -14,7 +14,7 @@ import Testing
 @Suite(.timeLimit(.minutes(2)))
 struct APIAccessTests {
     private static func path(_ route: APIRoute) -> String {
-        route.path.replacing("{id}", with: "ff")
+        route.path.replacing("{id}", with: "ff").replacing("{numbers}", with: "0")
     }
 
     private static func ask(

@@ -15,9 +15,11 @@ import Runner
 @testable import Daemon
 @testable import NodeIO
 
-/// The API of a real node that runs nothing, in this process.
+/// The API of a real node in this process; it runs nothing unless a test asks for that.
 struct TestAPI: Sendable {
     let base: String
+    /// A folder that tasks may mount.
+    let shared: String
     let driver: NodeDriver
     let tokens: APITokenService
     let http: HTTPClient
@@ -38,9 +40,9 @@ struct TestAPI: Sendable {
 
     /// Runs `body` beside a node that has founded a cluster of its own.
     ///
-    /// With TLS each request needs a token.
+    /// With TLS each request needs a token. Only root can run tasks.
     static func run(
-        isSecure: Bool = false, profile: TimingProfile = .local,
+        isSecure: Bool = false, profile: TimingProfile = .local, runsTasks: Bool = false,
         blobBodies: BlobBodies = BlobBodies(),
         _ body: @escaping @Sendable (TestAPI) async throws -> Void
     ) async throws {
@@ -53,14 +55,24 @@ struct TestAPI: Sendable {
         let seed = (0..<32).map { _ in UInt8.random(in: 0...255, using: &random) }
         let transport = Transport(loop: loop, identity: try StreamIdentity(seed: seed))
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
-        let images = try ImageStore(directory: "\(folder)/images")
+        let images = try ImageStore(
+            directory: "\(folder)/images", blobs: BlobStore(dataDirectory: folder))
+        let shared = "\(folder)-shared"
+        let runner = runsTasks ? try runner(in: folder, shared: shared, images) : nil
+        defer {
+            runner?.purge()
+            runner?.shutdown()
+            try? FileManager.default.removeItem(atPath: shared)
+        }
         let driver = NodeDriver(
-            loop: loop, transport: transport, runner: nil, images: images, dataDirectory: folder,
+            loop: loop, transport: transport, runner: runner, images: images, dataDirectory: folder,
             logger: logger)
         let store = try DurableStore(path: "\(folder)/state.sqlite") { driver.persisted($0) }
         try await transport.open(
             PeerAddress(ip: [127, 0, 0, 1], port: 0), hooks: driver.hooks)
-        try await driver.start(try node(store, transport.address, seed, profile), store: store)
+        try await driver.start(
+            try node(store, transport.address, seed, profile, runsTasks ? shared : nil),
+            store: store)
         try await withThrowingTaskGroup(of: Void.self) { group in
             let (ports, opened) = AsyncStream<Int>.makeStream()
             let tokens = try APITokenService(dataDirectory: folder)
@@ -83,6 +95,7 @@ struct TestAPI: Sendable {
                     try await body(
                         TestAPI(
                             base: "\(isSecure ? "https" : "http")://127.0.0.1:\(port)",
+                            shared: shared,
                             driver: driver, tokens: tokens, http: http))
                 } catch {
                     if isSecure { try await http.shutdown() }
@@ -97,6 +110,15 @@ struct TestAPI: Sendable {
             group.cancelAll()
             while let result = await group.nextResult() { _ = result }
         }
+    }
+
+    private static func runner(in folder: String, shared: String, _ images: ImageStore) throws
+        -> ContainerRunner
+    {
+        try FileManager.default.createDirectory(atPath: shared, withIntermediateDirectories: true)
+        let configuration = try RunnerConfiguration(
+            dataDirectory: folder, nodeName: "alone", volumesAllowed: [shared])
+        return try ContainerRunner(configuration: configuration, images: images)
     }
 
     private static func certificate(in folder: String) throws -> APICertificate {
@@ -117,13 +139,15 @@ struct TestAPI: Sendable {
     }
 
     private static func node(
-        _ store: DurableStore, _ address: PeerAddress, _ seed: [UInt8], _ profile: TimingProfile
+        _ store: DurableStore, _ address: PeerAddress, _ seed: [UInt8], _ profile: TimingProfile,
+        _ volume: String?
     ) throws -> Node {
         var configuration = NodeConfiguration(
             name: "alone", advertise: address,
             capacity: Resources(cpuMillis: 1_000, memoryBytes: 1 << 30))
         configuration.profile = profile
-        configuration.takesTasks = false
+        configuration.takesTasks = volume != nil
+        configuration.volumesAllowed = volume.map { [$0] } ?? []
         var random = SystemRandomNumberGenerator()
         return try Node(
             boot: NodeBoot(

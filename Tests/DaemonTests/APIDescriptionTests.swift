@@ -1,0 +1,131 @@
+import ControlAPI
+import Foundation
+import HTTPTypes
+import Model
+import Testing
+
+@testable import Daemon
+
+@Suite(.timeLimit(.minutes(5))) struct APIDescriptionTests {
+    private func document() throws -> [String: Any] {
+        let data = Data(APIDescription.openAPI)
+        return try #require(try JSONSerialization.jsonObject(with: data) as? [String: Any])
+    }
+
+    func schema(_ name: String) throws -> Set<String> {
+        let components = try #require(try document()["components"] as? [String: Any])
+        let schemas = try #require(components["schemas"] as? [String: Any])
+        let schema = try #require(schemas[name] as? [String: Any])
+        return Set(try #require(schema["properties"] as? [String: Any]).keys)
+    }
+
+    @Test func `every route is described, and nothing else`() throws {
+        let paths = try #require(try document()["paths"] as? [String: [String: Any]])
+        let described = paths.flatMap { path, operations in
+            operations.keys.map { "\($0.uppercased()) \(path)" }
+        }
+        let real = APIServer.routes.map { "\($0.method.rawValue) \($0.path)" }
+        #expect(Set(described) == Set(real))
+        #expect(Set(real).count == real.count)
+    }
+
+    @Test func `every field of an answer is described, and nothing else`() throws {
+        func keys(_ value: some Encodable) throws -> Set<String> {
+            let data = try JSONEncoder().encode(value)
+            let object = try JSONSerialization.jsonObject(with: data) as? [String: Any]
+            return Set(try #require(object).keys)
+        }
+        var task = TaskView(id: "i", state: "queued", command: ["a"], submitted: "t")
+        task.outputs = OutputsView()
+        task.array = ArrayProgressView(members: 1, chunks: 1, counts: [:])
+        (task.dependencies, task.member) = ([], MemberView(array: "a", index: 1, chunk: 0))
+        #expect(try keys(task) == schema("Task"))
+        let attempt = AttemptView(
+            attempt: 1, token: "t", node: "n", state: "lost", exitCode: nil, claimed: nil,
+            started: nil, ended: nil, reason: "")
+        #expect(try keys(attempt) == schema("Attempt"))
+        var node = NodeView(
+            id: "i", name: "n", address: "a", state: "alive", eligible: true, voter: true,
+            leader: true, running: 0, cpus: 1, memory: 1, load: 0, incarnation: 1, version: "0",
+            labels: [])
+        (node.evicted, node.evictedBy) = ("t", "n")
+        #expect(try keys(node) == schema("Node"))
+        #expect(try keys(EvictRequest(cascade: true)) == schema("Evict"))
+        #expect(try keys(EvictionView(evicted: [])) == schema("Evicted"))
+        let sample = UsageSample(
+            usage: ResourceUsage(
+                cpuMicroseconds: 1, memoryPeakBytes: 1, readBytes: 1, writtenBytes: 1),
+            memoryBytes: 1, processCount: 1)
+        let uncapped = try SpecView(command: ["x"]).spec()
+        let stats = StatsView(id: "i", node: "n", sample: sample, spec: uncapped)
+        #expect(try keys(stats) == schema("Stats"))
+        #expect(try keys(stats.usage) == schema("Usage"))
+        #expect(try keys(WhyView(node: "n", reason: "r")) == schema("Verdict"))
+        #expect(try keys(SubmitReply(task: task, copies: 1, notice: "n")) == schema("Submitted"))
+        #expect(
+            try keys(
+                LogFrame(
+                    stream: "stdout", time: "t", data: Data(), cursor: "c", end: task, notice: "n",
+                    hasGap: true, isNewAttempt: true, isPast: true, member: 1,
+                    memberEnd: MemberEndView(state: "s", exitCode: 0, reason: ""), chunkEnd: 0))
+                == schema("LogFrame"))
+        #expect(try keys(PruneReply(removed: [], bytes: 1)) == schema("Pruned"))
+        let pull = PullRequest(reference: "r", name: "n", credentials: "c", authority: "a")
+        #expect(try keys(pull) == schema("Pull"))
+        var spec = SpecView(command: ["a"])
+        (spec.environment, spec.volumes, spec.constraints) = ([], [], [])
+        (spec.workdir, spec.rootfs, spec.restart, spec.onPartition) = ("", "", "", "")
+        (spec.cpus, spec.memory, spec.pids, spec.timeoutSeconds, spec.graceSeconds) = (
+            1, 1, 1, 1, 1
+        )
+        (spec.maxAttempts, spec.retainSeconds) = (1, 1)
+        spec.container.userns = true
+        (spec.stdin, spec.terminal) = (true, TerminalView(rows: 1, columns: 1))
+        #expect(try SpecView.fieldNames.isSuperset(of: keys(spec)))
+        let bodies: [(any KnownFields.Type, String)] = [
+            (SubmitRequest.self, "Submit"), (SpecView.self, "Spec"), (ExecRequest.self, "Exec"),
+            (TerminalView.self, "Terminal"), (SignalRequest.self, "Signal"),
+            (PullRequest.self, "Pull"), (EvictRequest.self, "Evict"),
+            (TokenRequest.self, "TokenRequest"), (APITokenRequest.self, "APITokenRequest"),
+        ]
+        for (body, name) in bodies { #expect(try body.fieldNames == schema(name), "\(name)") }
+        #expect(
+            try keys(
+                ExecSessionFrame(
+                    call: "c", inputAt: 0, stream: "stdout", data: Data(), exitCode: 0,
+                    failure: "f")) == schema("ExecSessionFrame"))
+        #expect(try keys(InputView(taken: 1)) == schema("Input"))
+        #expect(try keys(TerminalView(rows: 1, columns: 1)) == schema("Terminal"))
+        #expect(try keys(SubmitRequest(id: "i", spec: spec, ack: "1")) == schema("Submit"))
+    }
+
+    @Test func `every field of arrays, dependencies, retry and bulk cancel is described`() throws {
+        let progress = ArrayProgressView(
+            members: 1, chunks: 1, counts: [:], failedIndices: "1", stopReason: "r")
+        var chunk = ChunkView(number: 0, indices: "1", state: "failed")
+        (chunk.failedIndices, chunk.exitCode) = ("1", 1)
+        (chunk.node, chunk.outputs) = ("n", OutputsView())
+        let task = TaskView(id: "i", state: "queued", command: ["a"], submitted: "t")
+        let tree = TreeView(digest: nil, sizeBytes: 1, entries: 1)
+        let samples: [String: any Encodable] = [
+            "ArraySpec": ArrayView(
+                indices: "1", entries: tree, chunk: 1, maxParallel: 1, maxFailures: 1),
+            "ArrayProgress": progress, "Chunk": chunk,
+            "ChunkFrame": ChunkFrame(chunk: chunk, progress: progress, waitsFor: "w", end: task),
+            "Member": MemberView(array: "a", index: 1, chunk: 0, entry: "e"),
+            "MemberEnd": MemberEndView(state: "s", exitCode: 0, reason: ""),
+            "Dependency": DependencyView(task: "t", condition: "any", upload: ""),
+            "DependencyStatus": DependencyStatusView(
+                task: "t", condition: "any", upload: "", state: "s", met: true),
+            "Retry": RetryRequest(id: "i", ack: "1"),
+            "Cancel": CancelRequest(names: [], labels: []),
+            "CancelFrame": CancelFrame(ids: [], count: 0, error: "e"),
+        ]
+        for (name, sample) in samples {
+            let object = try JSONSerialization.jsonObject(with: JSONEncoder().encode(sample))
+            let keys = Set((object as? [String: Any] ?? [:]).keys)
+            let accepted = (type(of: sample) as? any KnownFields.Type)?.fieldNames ?? keys
+            #expect(try keys == schema(name) && keys == accepted, "\(name)")
+        }
+    }
+}
