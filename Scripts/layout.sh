@@ -40,6 +40,8 @@ lay_out() {
     local programs=$1 prefix=$2 directory=$3 program unit
     install -d -m 755 "$directory"/{bin,lib/magpie,lib/systemd/system,share/doc/magpie}
     for program in "${MAGPIE_PROGRAMS[@]}"; do
+        # An earlier version, installed to roll back, does not know this helper.
+        if [ "$program" = magpie-chunk ] && ! grep -qF "$program" "$programs/daemon"; then continue; fi
         [ -x "$programs/$program" ] || fail "$programs/$program is missing; build it with Scripts/build"
         install -m 755 -s "$programs/$program" "$directory/lib/magpie/"
     done
