@@ -33,7 +33,7 @@ precompiled=$root/.build/standard-headers.pch
 # The flags of every optimised build, so the programs that are tested are the ones that ship. Installed programs are
 # stripped, so debug information would only slow the build. The last flag shortens a daemon's start by a sixth.
 optimised=(
-    -c release -debug-info-format none --disable-xctest --disable-index-store
+    -c release -debug-info-format none
     -Xcxx -include-pch -Xcxx "$precompiled"
     -Xswiftc -Xfrontend -Xswiftc -disable-concrete-type-metadata-mangled-name-accessors
 )
@@ -45,6 +45,25 @@ toolchain() {
     printf '%s\n' "${resources%/lib/swift}/bin"
 }
 
+# Prints the path of a copy of Scripts/swiftc that has the toolchain's libraries beside it, where SwiftPM looks for them.
+#
+# The path changes with the script and the toolchain, so SwiftPM then compiles everything again.
+wrapped_compiler() {
+    local real sum directory draft
+    real=$(toolchain)
+    sum=$(swift --version 2>&1 | cat - "$root/Scripts/swiftc" <(echo "$real") | cksum)
+    directory=$root/.build/compiler-${sum%% *}
+    if [ ! -d "$directory" ]; then
+        mkdir -p "$root/.build"
+        draft=$(mktemp -d "$directory.XXXXXX")
+        install -D "$root/Scripts/swiftc" "$draft/bin/swiftc"
+        ln -s "${real%/bin}/lib" "$draft/lib"
+        # The other part's build may have been faster.
+        mv -T "$draft" "$directory" 2>/dev/null || rm -r "$draft"
+    fi
+    printf '%s\n' "$directory/bin/swiftc"
+}
+
 # swift_build FLAGS: runs `swift build`. With jemalloc and huge pages the compiler is about a tenth faster.
 swift_build() {
     local settings=()
@@ -52,7 +71,7 @@ swift_build() {
         settings=(LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always)
     fi
     if is_optimised "$@"; then
-        settings+=("MAGPIE_TOOLCHAIN=$(toolchain)" "SWIFT_EXEC=$root/Scripts/swiftc")
+        settings+=("MAGPIE_TOOLCHAIN=$(toolchain)" "SWIFT_EXEC=$(wrapped_compiler)")
         settings+=("SWIFT_EXEC_MANIFEST=$(toolchain)/swiftc")
     fi
     env "${settings[@]}" swift build "$@"
