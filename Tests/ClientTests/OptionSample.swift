@@ -132,6 +132,30 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
             line: #"""
                 client run --download 'out/*.csv' true
                 """#),
+        OptionSample(
+            testDescription: "array with dependencies",
+            request: #"""
+                {"command":["true"],"array":{"indices":"7,1-5:2","chunk":2,"max_parallel":3,\#
+                "max_failures":4},"dependencies":[{"task":"01900000-0000-7000-8000-000000000001",\#
+                "condition":"any"},{"task":"01900000-0000-7000-8000-000000000002","upload":"out"}]}
+                """#,
+            wire: #"""
+                XQEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAAA+CQEBAQMBAAIDBEArAgGQAAAA\#
+                AHAAgAAAAAAAAAEAAgABkAAAAABwAIAAAAAAAAACAAEBA291dA==
+                """#,
+            shown: #"""
+                {"array":{"chunk":2,"indices":"1-7:2","max_failures":4,"max_parallel":3},\#
+                "command":["true"],"cpus":0.1,"dependencies":[{"condition":"any",\#
+                "task":"01900000-0000-7000-8000-000000000001"},{"condition":"success",\#
+                "task":"01900000-0000-7000-8000-000000000002","upload":"out"}],"files":{},\#
+                "grace_seconds":10,"memory":67108864,"network":"none","on_partition":"rerun",\#
+                "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --array 1-7:2 --chunk 2 --max-parallel 3 --max-failures 4 \#
+                --after-any 01900000-0000-7000-8000-000000000001 \#
+                --upload-from 01900000-0000-7000-8000-000000000002:out true
+                """#),
     ]
 
     /// The properties of the released OpenAPI schema `Spec`, without their descriptions.

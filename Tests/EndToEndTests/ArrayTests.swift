@@ -1,0 +1,99 @@
+import Foundation
+import Testing
+
+/// Arrays as a user types them, through a node that runs nothing.
+@Suite(
+    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .timeLimit(.minutes(3)))
+struct ArrayTests {
+    @Test func `arrays run, print, return files, stop and are retried`() async throws {
+        try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"]]) { cluster in
+            await FileScenario.run(ArrayTests.scenarios, in: cluster)
+        }
+    }
+
+    private static let scenarios = [
+        FileScenario(
+            "a script is sent along, and each member's output is whole",
+            #"""
+            printf '#!/bin/sh\ni=$MAGPIE_ARRAY_INDEX; echo a$i; echo e$i >&2; echo b$i\n' >sim.sh
+            chmod +x sim.sh
+            exits 0 client run --array 1-9:4 --keep-order ./sim.sh >out
+            [ "$(xargs <out)" = 'a1 b1 a5 b5 a9 b9' ]
+            exits 0 client run --array 1-200 --chunk 64 --tag --name sweep ./sim.sh >out
+            [ "$(paste - - <out | sort -n)" = "$(seq 200 | sed 's/.*/&\ta&\t&\tb&/')" ]
+            [ "$(grep -cP '^(\d+)\te\1$' "$OWN/errors")" = 200 ]
+            id=$(client list --name sweep -o name)
+            [ "$(client logs --stdout ${id}_17 | xargs)" = 'a17 b17' ]
+            [ "$(client logs --stderr $id 2>&1)" = "$(seq -f e%g 200)" ]
+            client list --name sweep | grep -F '[200 complete] ./sim.sh'
+            """#),
+        FileScenario(
+            "entries stay text, and files come back without loss",
+            #"""
+            printf '#!/bin/sh\ncp "$1" "$1.mp3"; echo "$MAGPIE_ENTRY" >last\n' >encode
+            chmod +x encode
+            echo 1 >'a b.wav'; echo 2 >'$(c).wav'
+            find . -name '*.wav' | exits 0 client run --here --name wav --each-line - ./encode {}
+            holds 'a b.wav.mp3' 1; holds '$(c).wav.mp3' 2
+            said 'kept last, which another member wrote'
+            [ "$(cat last last.task-? | sort | xargs -d '\n')" = './$(c).wav ./a b.wav' ]
+            client cp --force wav: all/
+            [ "$(ls all | wc -l)" = 4 ]
+            client cp "$(client list --name wav -o name)_2": one/
+            [ "$(ls one | wc -l)" = 2 ]
+            printf '\357\273\277x\r\n\r\ny\r\nz' >list
+            [ "$(client run --each-line list --array 2-3 --chunk 2 --tag echo {})" = "$(printf 'y\ty\nz\tz')" ]
+            exits 125 client run --each-line list --array 4 echo {}
+            said 'no entry 4'
+            """#),
+        FileScenario(
+            "failed members are named, and only they run again",
+            #"""
+            exits 1 client run --name odd --array 1-6 --chunk 3 \
+                sh -c 'echo $MAGPIE_ARRAY_INDEX; case $MAGPIE_ARRAY_INDEX in 2|6) exit 7; esac'
+            id=$(client list --name odd -o name)
+            said 'member 6 failed.* 7'; said 'failed members: 2,6$'; said "client retry $id"
+            client status $id | grep -E '^Failed: +2,6$'
+            client status ${id}_2 -o json | grep '"exit_code" : 7'
+            again=$(client retry $id)
+            exits 1 client wait $again
+            [ "$(client logs $again | xargs)" = '2 6' ]
+            exits 1 client run --array 1-1000 --max-parallel 1 --max-failures 1 false
+            said ' canceled'
+            """#),
+        FileScenario(
+            "a closed pipe, Ctrl-C and a label cancel an array",
+            #"""
+            client run --name piped --array 1-100000 --max-parallel 1 echo line | head -1
+            exits 143 client wait piped
+            env --default-signal=INT client run --name stopped --array 1-9 --max-parallel 1 sleep 600 &
+            await sh -c 'client list --name stopped | grep -q "1 running"'
+            kill -INT $!
+            exits 143 wait $!
+            id=$(client run -d -l big=1 --array 1-1000000 --chunk 200 --max-parallel 1 sleep 600)
+            client cancel --label big=1
+            exits 143 client wait $id
+            said '1000000 canceled'
+            exits 1 client cancel --label big=1
+            """#),
+    ]
+}
+
+extension FileScenario {
+    /// Runs scenarios side by side, each in its own folder, through the cluster's first node.
+    static func run(_ scenarios: [FileScenario], in cluster: TestCluster) async {
+        await withTaskGroup(of: Void.self) { group in
+            for (index, scenario) in scenarios.enumerated() {
+                let shell = UserShell(
+                    folder: cluster.folder.appendingPathComponent("user\(index)"),
+                    node: cluster.nodes[0])
+                group.addTask {
+                    do { try await shell.run(scenario.script) } catch {
+                        Issue.record("\(scenario.name): \(error)")
+                    }
+                }
+            }
+        }
+    }
+}
