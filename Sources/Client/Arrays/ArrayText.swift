@@ -24,9 +24,9 @@ enum ArrayText {
     {
         let end = task.state == "failed" ? "failed" : "was \(task.state)"
         var lines = ["\(subject) \(end): \(counts(array))"]
-        // The reason of an array whose members failed only repeats the counts.
+        // A reason that only repeats the counts or the state is left out.
         let cause = array.stopReason ?? (array.failedIndices == nil ? task.reason : "")
-        if !cause.isEmpty, cause != task.state { lines[0] += " (\(cause))" }
+        if !cause.isEmpty, !"the array \(end)".hasSuffix(cause) { lines[0] += " (\(cause))" }
         if let failed = array.failedIndices {
             let start = failed.prefix(indicesLengthMax).split(separator: ",").dropLast()
             lines.append(

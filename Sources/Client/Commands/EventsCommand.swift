@@ -1,6 +1,7 @@
 import ArgumentParser
 import ControlAPI
 import Foundation
+import Model
 import NIOCore
 import NIOHTTP1
 
@@ -79,11 +80,9 @@ struct EventsCommand: AsyncParsableCommand {
             case .json: try Output.line(JSONText(data), isFollowed: true)
             case .table:
                 if let task = try? JSONDecoder().decode(TaskView.self, from: data) {
-                    let last = TaskEvent.history(of: task).last
-                    let counts =
-                        task.isTerminal ? nil : task.array.map { "  (\(ArrayText.counts($0)))" }
                     try Output.line(
-                        "\(task.id)  \(last?.line ?? task.state)\(counts ?? "")", isFollowed: true)
+                        "\(task.id)  \(TaskEvent.latest(of: task)?.line ?? task.state)",
+                        isFollowed: true)
                 } else if let node = try? JSONDecoder().decode(NodeView.self, from: data) {
                     try Output.line("node \(node.name) is \(node.state)", isFollowed: true)
                 }
@@ -139,6 +138,13 @@ struct TaskEvent: Codable, Hashable {
         if let exitCode { words.append("exit=\(exitCode)") }
         if let reason, !reason.isEmpty { words.append("(\(reason))") }
         return words.joined(separator: "  ")
+    }
+
+    /// The newest event; that of an array that has not ended is its progress at this moment.
+    static func latest(of task: TaskView) -> TaskEvent? {
+        guard let array = task.array, !task.isTerminal else { return history(of: task).last }
+        return TaskEvent(
+            time: Quantities.text(WallTime.now), event: task.state, reason: ArrayText.counts(array))
     }
 
     /// All that is known to have happened, attempt by attempt.

@@ -24,7 +24,7 @@ struct StatusPage {
             StatusPage.lines(of: summary + times),
             StatusPage.lines(of: arrayFields + dependencyFields), resources,
             StatusPage.lines(of: files), attempts,
-            StatusPage.lines(of: [("Run again", task.spec.map { RunLine($0).text })]),
+            StatusPage.lines(of: [("Run again", runLine)]),
         ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
     }
@@ -32,13 +32,15 @@ struct StatusPage {
     /// The form that scripts read; only a task with files has lines about them.
     var linesForPipe: [String] {
         var lines = TaskTable.lines(of: [TaskTable.row(of: task, isWide: isWide)], isWide: isWide)
-        if let spec = task.spec { lines.append(RunLine(spec).text) }
+        if let runLine { lines.append(runLine) }
         if !task.reason.isEmpty { lines.append(task.reason) }
         if let usage = task.usage { lines.append(UsageText.line(usage)) }
         if let waitsFor = task.waitsFor { lines.append(waitsFor) }
         lines += StatusPage.lines(of: arrayFields + dependencyFields + files)
         return task.attempts.isEmpty ? lines : lines + [""] + TaskTable.lines(of: task.attempts)
     }
+
+    private var runLine: String? { task.spec.map { RunLine($0, member: task.member).text } }
 
     private static func lines(of fields: [Field]) -> [String] {
         fields.compactMap { label, value in
@@ -112,7 +114,11 @@ struct StatusPage {
         }
         let rows: [(name: String, asked: String?, used: String?)] = [
             (
-                "Time", spec?.timeoutSeconds.map { DurationText.precise(.seconds($0)) },
+                "Time",
+                spec?.timeoutSeconds.map {
+                    DurationText.precise(.seconds($0))
+                        + (task.array == nil ? "" : " for each member")
+                },
                 runTime.map(DurationText.precise)
             ),
             (

@@ -12,7 +12,8 @@ struct RunLine {
     /// The defaults, as a node that does not send `unnamed_limits` shows them.
     private static let defaults = SpecView(TaskSpec(command: []))
 
-    init(_ spec: SpecView) {
+    /// Makes the line; for a member of an array, it runs that member alone.
+    init(_ spec: SpecView, member: MemberView? = nil) {
         let shown = RunLine.withoutImpliedValues(spec)
         let defaults = RunLine.withoutImpliedValues(RunLine.defaults)
         for option in TaskOption.all {
@@ -24,7 +25,12 @@ struct RunLine {
             words += RunLine.arguments(
                 for: files, hasImports: dependencies.contains { $0.upload != nil })
         }
-        if let array = spec.array { words += RunLine.arguments(for: array) }
+        if let member {
+            words += RunLine.arguments(
+                for: ArrayView(indices: "\(member.index)"), hasEntries: member.entry != nil)
+        } else if let array = spec.array {
+            words += RunLine.arguments(for: array, hasEntries: array.entries != nil)
+        }
         words += dependencies.flatMap(RunLine.arguments)
         if spec.command.first?.hasPrefix("-") == true { words.append("--") }
         words += spec.command
@@ -44,7 +50,7 @@ struct RunLine {
         return (hasUpload ? ["--upload", "<uploaded files>"] : []) + downloads
     }
 
-    private static func arguments(for array: ArrayView) -> [String] {
+    private static func arguments(for array: ArrayView, hasEntries: Bool) -> [String] {
         let defaults = ArrayArguments.defaults
         let limits = [
             ("--chunk", array.chunk, defaults.chunkSize),
@@ -52,7 +58,7 @@ struct RunLine {
             ("--max-failures", array.maxFailures, defaults.failuresMax),
         ]
         var words = ["--array", array.indices]
-        if array.entries != nil { words += ["--each-line", "<entries>"] }
+        if hasEntries { words += ["--each-line", "<entries>"] }
         for case (let flag, let value?, let usual) in limits where value != usual {
             words += [flag, "\(value)"]
         }
