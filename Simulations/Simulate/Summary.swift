@@ -9,12 +9,15 @@ enum Summary {
             report.states[state].map { "\($0) \(state.rawValue)" }
         }
         let incidents = report.counts.incidents.values.reduce(0, +)
+        let chunks = report.counts.arrays[.chunkStarted] ?? 0
         return "seed \(report.seed): \(states.joined(separator: ", ")); "
             + "\(report.counts.events) events in \(tenths(report.seconds)) s, "
             + "\(incidents) incidents, \(report.counts.lapses) lapsed leases, "
             + "\(report.counts.starts) starts, "
             + "\(report.counts.files[.treeFetched] ?? 0) fetched trees, "
             + "\(report.counts.files[.outputsConfirmed] ?? 0) checked outputs, "
+            + "\(report.arrayCount) arrays, \(chunks) started chunks, "
+            + "\(report.dependentCount) dependents, "
             + "trace \(String(report.traceHash, radix: 16))"
     }
 

@@ -27,6 +27,8 @@ struct Tally: Encodable {
     var faults: [String: Count] = [:]
     /// How often each thing happened with files.
     var files: [String: Int] = [:]
+    /// How often each thing happened with arrays and dependencies.
+    var arrays: [String: Int] = [:]
     var virtualSeconds = 0.0
     var wallSeconds = 0.0
     /// Time on processors, of all cores together.
@@ -63,6 +65,9 @@ struct Tally: Encodable {
         for (activity, count) in report.counts.files {
             files[activity.rawValue, default: 0] += count
         }
+        for (activity, count) in report.counts.arrays {
+            arrays[activity.rawValue, default: 0] += count
+        }
         if let violation = report.violation {
             failures.append(
                 Failure(seed: report.seed, message: violation.description, replay: replay))
@@ -76,6 +81,8 @@ struct Tally: Encodable {
             + "\(Summary.tenths(wallSeconds)) s, \(Int(speed)) times real time, "
             + "\(Int(speedPerCore)) per core\nfiles: "
             + FileActivity.allCases.map { "\(files[$0.rawValue] ?? 0) \($0.rawValue)" }
+            .joined(separator: ", ") + "\narrays: "
+            + ArrayActivity.allCases.map { "\(arrays[$0.rawValue] ?? 0) \($0.rawValue)" }
             .joined(separator: ", ")
     }
 

@@ -13,6 +13,7 @@ import Testing
         scenario.isSwarm = false
         scenario.safetyPhase = .seconds(seconds)
         scenario.fileScale = 6
+        scenario.arrayShare = 0
         scenario.isBudgetTight = false
         scenario.isRollingUpgrade = false
         scenario.awaitsCleanup = false

@@ -12,6 +12,7 @@ import Testing
         scenario.faultKinds = faults
         scenario.isSwarm = false
         scenario.safetyPhase = .seconds(12)
+        scenario.arrayShare = 0
         return scenario
     }
 

@@ -171,7 +171,13 @@ package struct Checker: Sendable {
     /// Whether any program runs.
     package var isAnythingLive: Bool { !live.isEmpty }
 
+    /// Whether a program of this task runs.
+    package func isLive(_ task: TaskID) -> Bool { live[task] != nil }
+
     // MARK: Ends
+
+    /// The lock has closed a task for a reason that is not in its attempts, and that others check.
+    package mutating func closed(_ task: TaskID, as state: TaskState) { outcomes[task] = state }
 
     /// A confirmed end is true, and never changes, whoever shows it.
     ///

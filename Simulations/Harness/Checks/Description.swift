@@ -137,6 +137,7 @@ enum Description {
     private static func of(_ command: ContainerCommand) -> String {
         if case .create(let spec) = command {
             return "create \(spec.command.joined(separator: " "))"
+                + (spec.chunk.map { ", chunk \($0.number) of \($0.array)" } ?? "")
         }
         return "\(command)"
     }
@@ -147,10 +148,22 @@ enum Description {
             "submit \(id.map(\.description) ?? "") \(spec.command.joined(separator: " ")), "
                 + "\(spec.restart), \(spec.onPartition), ack \(ack)"
                 + (spec.files.map { ", inputs \($0.inputs?.digest.short ?? "none")" } ?? "")
+                + role(of: spec)
         case .join: "join"
         case .rotateKey: "rotate key"
         default: "\(request)"
         }
+    }
+
+    private static func role(of spec: TaskSpec) -> String {
+        let array = spec.array.map {
+            ", array \($0.indices) in \($0.chunkCount) chunks, \($0.parallelMax) at once, "
+                + "\($0.failuresMax) failures"
+        }
+        let parents = spec.dependencies.map {
+            ", after \($0.condition) of \($0.parent)\($0.upload == nil ? "" : " with its outputs")"
+        }
+        return (array ?? "") + parents.joined()
     }
 
     private static func of(_ reply: NodeReply) -> String {

@@ -37,9 +37,10 @@ struct TreeChecker {
     /// A container was created.
     mutating func noteCreation(of id: ContainerID) { created.insert(id) }
 
-    /// An attempt has failed; returns whether this is the task's first failure without a container.
-    mutating func isNewFailureWithoutInputs(_ id: ContainerID) -> Bool {
-        !created.contains(id) && withoutInputs.insert(id.task).inserted
+    /// An attempt has failed; returns whether this is the first failure without a container of the
+    /// task or array that it belongs to.
+    mutating func isNewFailureWithoutInputs(_ id: ContainerID, of owner: TaskID) -> Bool {
+        !created.contains(id) && withoutInputs.insert(owner).inserted
     }
 
     /// Whether an attempt at the task has failed for lack of its inputs.

@@ -53,6 +53,11 @@ struct FileWorkload {
         if random.happens(0.3) {
             return library.tree(of: .inputs(random.index(below: FileWorkload.sharedUploadCount)))
         }
+        return drawUpload()
+    }
+
+    /// A tree that no other task has.
+    mutating func drawUpload() -> FileTree {
         uploadCount += 1
         return library.tree(of: .inputs(FileWorkload.sharedUploadCount + uploadCount))
     }

@@ -119,6 +119,9 @@ extension World {
             if hasFiles { outputs.failure = "no space left on device" }
             return outputs
         }
+        if let container = machine.runtime[id], case .ended(.exited(let exit)) = container.phase {
+            outputs.failedMembers = container.behaviour.failedMembers(after: exit)
+        }
         if machine.logs.contains(id) {
             outputs.log = files.library.tree(of: .log(id))
             let lifetime = files.random.nanoseconds(.seconds(1), .seconds(10))

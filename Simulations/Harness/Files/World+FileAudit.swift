@@ -25,7 +25,7 @@ extension World {
     }
 
     /// Runs until there is no problem, or fails with the one that is left.
-    private func demand(within limit: Duration, _ problem: () -> String?) {
+    func demand(within limit: Duration, _ problem: () -> String?) {
         let end = now + limit.nanoseconds
         while checker.violation == nil, let left = problem() {
             guard now < end else { return checker.fail("after the faults, \(left)", at: now) }
@@ -63,7 +63,10 @@ extension World {
     private var excessHistory: String? {
         guard let countMax = clients.historyCap?.countMax else { return nil }
         for machine in machines {
-            let count = clients.jobs.count { machine.node?.hasEnded($0.id) == true }
+            let count = clients.jobs.count {
+                machine.node?.hasEnded($0.id) == true
+                    && openDependents(of: $0.id, on: machine).isEmpty
+            }
             guard count > countMax else { continue }
             return "\(machine.name) keeps \(count) ended tasks; the limit is \(countMax)"
         }
@@ -72,7 +75,8 @@ extension World {
 
     private func isOfKeptTask(_ tree: BlobDigest, on machine: Machine) -> Bool {
         switch files.library.source(of: tree) {
-        case .outputs(let id), .log(let id): machine.node?.task(id.task) != nil
+        case .outputs(let id), .log(let id):
+            job(owning: id.task).flatMap { machine.node?.task($0.id) } != nil
         case .inputs, .snapshot, nil: false
         }
     }

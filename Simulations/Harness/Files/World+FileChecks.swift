@@ -14,11 +14,11 @@ extension World {
 
     // MARK: Submissions
 
-    /// Notes a task with files that arrives at a node which knows an older member.
+    /// Notes a task that arrives at a node which knows a member that is too old for it.
     func noteSubmission(
         _ request: RequestID, of spec: TaskSpec, as task: TaskID?, at machine: Machine
     ) {
-        guard files.isRollingUpgrade, spec.files != nil, let node = machine.node,
+        guard isBeyondOlderNodes(spec), let node = machine.node,
             task.flatMap(node.task) == nil
         else { return }
         let older = node.nodes(at: machine.clock.local(at: now)).first { member in
@@ -28,12 +28,12 @@ extension World {
         if let older { treeChecker.mustRefuse(request, because: older.name) }
     }
 
-    /// No task with files is accepted while its node knows an older member.
+    /// No task is accepted while its node knows a member that is too old for it.
     func checkFeatureGate(_ request: RequestID, _ reply: NodeReply, by machine: Machine) {
         guard let older = treeChecker.takeOlderMember(for: request) else { return }
         guard case .submitted(let task, _) = reply else { return count(.refusedForOlderMember) }
         checker.fail(
-            "\(machine.name) accepted task \(task) with files although it knew that \(older) is "
+            "\(machine.name) accepted task \(task) although it knew that \(older) is "
                 + "older", at: now)
     }
 
@@ -50,12 +50,17 @@ extension World {
 
     // MARK: Attempts
 
-    /// A container is created only where its inputs are.
+    /// A container is created only where its inputs, entries and imports are.
     func checkInputs(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
-        guard let inputs = spec.files?.inputs else { return }
+        guard !isStudy, let job = job(owning: id.task) else { return }
         treeChecker.noteCreation(of: id)
-        guard !machine.blobs.has(inputs.digest) else { return }
+        guard !inputs(of: job).allSatisfy(machine.blobs.has) else { return }
         checker.fail("\(machine.name) created \(id) without its inputs", at: now)
+    }
+
+    /// The trees that a job's containers need.
+    private func inputs(of job: Job) -> [BlobDigest] {
+        job.uploads.map(\.digest) + imports(of: job).flatMap(\.trees)
     }
 
     /// Outputs are stored after the program has ended, and before its folder is removed.
@@ -73,17 +78,22 @@ extension World {
     }
 
     func noteClaim(_ claim: ContainerID, by machine: Machine) {
-        guard job(of: claim.task)?.leavesTrees == true else { return }
+        if chunk(claim.task, on: machine) != nil {
+            arrayChecker.claimed(claim.task, at: now)
+        } else if job(of: claim.task)?.leavesTrees != true {
+            return
+        }
         outputChecker.granted(claim, latest: machine.node?.task(claim.task)?.token)
     }
 
-    /// Checks what a node shows of a task that has files or writes a log.
-    func checkFiles(of status: TaskStatus, by machine: Machine) {
-        if let inputs = status.spec.files?.inputs {
+    /// Checks what a node shows of a chunk, or of a task that has files or writes a log.
+    func checkFiles(of status: TaskStatus, _ job: Job, by machine: Machine) {
+        if job.hasFiles || !job.uploads.isEmpty {
             for attempt in status.attempts where attempt.phase == .failed {
                 let id = ContainerID(task: status.id, token: attempt.token)
-                guard treeChecker.isNewFailureWithoutInputs(id) else { continue }
-                checkLoss(of: inputs.digest, for: status.id, on: machine)
+                guard treeChecker.isNewFailureWithoutInputs(id, of: job.id) else { continue }
+                if hasParentWithoutOutputs(job) { continue }
+                checkLoss(of: inputs(of: job), for: status.id, on: machine)
             }
         }
         guard status.state.isTerminal else { return }
@@ -99,20 +109,25 @@ extension World {
     }
 
     /// A task fails for lost inputs only after the whole wait, and only if no node could send them.
-    private func checkLoss(of inputs: BlobDigest, for task: TaskID, on machine: Machine) {
+    private func checkLoss(of inputs: [BlobDigest], for task: TaskID, on machine: Machine) {
         count(.inputsLost)
-        let waited = Duration.nanoseconds(now - (job(of: task)?.claimed ?? now))
+        let claimed = job(of: task)?.claimed ?? arrayChecker.firstClaim(of: task)
+        let waited = Duration.nanoseconds(now - (claimed ?? now))
         if waited * VirtualClock.rateMax < blobTiming.inputsWait {
             return checker.fail(
                 "\(machine.name) gave up on the inputs of task \(task) after \(waited)", at: now)
         }
         let latest = now - Int64(Double(World.discoveryTime) * scenario.absenceScale)
         guard !isSafetyPhase, lastRepair < latest else { return }
-        let holder = machines.first { other in
-            other.blobs.storedSince(inputs).map { max($0, other.frozenUntil) < latest } == true
-                && other.node != nil && other.startedAt < latest && areConnected(machine, other)
+        let holders = inputs.compactMap { tree in
+            machines.first { other in
+                other.blobs.storedSince(tree).map { max($0, other.frozenUntil) < latest } == true
+                    && other.node != nil && other.startedAt < latest && areConnected(machine, other)
+            }
         }
-        guard let holder, !absentees.contains(machine.index) else { return }
+        guard holders.count == inputs.count, let holder = holders.first,
+            !absentees.contains(machine.index)
+        else { return }
         checker.fail(
             "\(machine.name) failed task \(task) for lost inputs, but \(holder.name) has them",
             at: now)
@@ -126,7 +141,8 @@ extension World {
             let need = need(of: tree, on: machine)
             count(need == nil ? .treeDropped : .treeEvicted)
             guard let need else { continue }
-            if need == .openInputs || !treeChecker.wasNearlyFull(machine.index) {
+            if need == .openInputs || need == .imports || !treeChecker.wasNearlyFull(machine.index)
+            {
                 checker.fail(
                     "\(machine.name) dropped the tree \(tree.short), which holds \(need.rawValue)",
                     at: now)
@@ -168,33 +184,52 @@ extension World {
     /// Why a table names a tree.
     enum TreeNeed: String {
         case openInputs = "the inputs of a task that has not ended"
+        case imports = "outputs that a dependent is going to take"
         case outputs = "the outputs of a task that it keeps"
         case endedInputs = "the inputs of a task that it keeps"
     }
 
     /// The strongest reason for a node to keep a tree, by its own table.
     func need(of tree: BlobDigest, on machine: Machine) -> TreeNeed? {
-        let known = jobs(naming: tree).compactMap { machine.node?.task($0.id) }
-        guard !known.isEmpty else { return nil }
-        guard case .inputs? = files.library.source(of: tree) else {
-            return known.contains { $0.outputs.trees.contains { $0.digest == tree } }
-                ? .outputs : nil
+        switch files.library.source(of: tree) {
+        case .inputs:
+            let known = jobs(naming: tree).compactMap { machine.node?.task($0.id) }
+            guard !known.isEmpty else { return nil }
+            return known.contains { !$0.state.isTerminal } ? .openInputs : .endedInputs
+        case .outputs(let id), .log(let id): return need(of: tree, leftBy: id.task, on: machine)
+        case .snapshot, nil: return nil
         }
-        return known.contains { !$0.state.isTerminal } ? .openInputs : .endedInputs
+    }
+
+    private func need(of tree: BlobDigest, leftBy task: TaskID, on machine: Machine) -> TreeNeed? {
+        let chunk = arrayChecker.chunk(of: task)
+        guard let status = machine.node?.ask({ chunk.flatMap($0.chunk) ?? $0.task(task) }),
+            status.outputs.trees.contains(where: { $0.digest == tree })
+        else { return nil }
+        let isTaken = openDependents(of: chunk?.array ?? task, on: machine).contains { dependent in
+            unmetParent(of: dependent) == nil
+                && imports(of: dependent).contains { $0.trees.contains(tree) }
+        }
+        return isTaken && status.state == .complete && !status.isUnconfirmed ? .imports : .outputs
     }
 
     /// The trees that the cluster must keep for a task.
     func neededTrees(of job: Job) -> [BlobDigest] {
         guard job.isAcknowledged, !checker.isCollected(job.id) else { return [] }
-        let trees =
-            outputChecker.outputs(of: job.id)?.trees ?? [job.spec.files?.inputs].compactMap { $0 }
+        var trees = outputChecker.outputs(of: job.id)?.trees ?? job.uploads
+        if let ledger = arrayChecker.ledgers[job.id] {
+            let parts = arrayChecker.parts(of: job.id)
+            trees += ledger.closes.keys.sorted().flatMap {
+                outputChecker.outputs(of: parts.id(ofChunk: $0))?.trees ?? []
+            }
+        }
         return trees.map(\.digest)
     }
 
     private func jobs(naming tree: BlobDigest) -> [Job] {
         switch files.library.source(of: tree) {
-        case .inputs: clients.jobs.filter { $0.spec.files?.inputs?.digest == tree }
-        case .outputs(let id), .log(let id): [job(of: id.task)].compactMap { $0 }
+        case .inputs: clients.jobs.filter { $0.uploads.contains { $0.digest == tree } }
+        case .outputs(let id), .log(let id): [job(owning: id.task)].compactMap { $0 }
         case .snapshot, nil: []
         }
     }

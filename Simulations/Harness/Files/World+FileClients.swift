@@ -16,28 +16,28 @@ enum FileRequest: Equatable {
 
 /// Clients upload inputs, take snapshots, and look for outputs and logs.
 extension World {
-    /// Uploads a job's inputs to the node that it is about to be submitted to.
+    /// Uploads a job's inputs and entries to the node that it is about to be submitted to.
     ///
     /// - Returns: Whether to submit at once; otherwise that follows a reply, or the next retry.
     func upload(for number: Int, to machine: Machine) -> Bool {
         let job = clients.jobs[number]
         // Without the upload the node must refuse the task, unless it has the tree already.
-        guard let inputs = job.spec.files?.inputs, features(of: machine) >= .files,
+        guard let first = job.uploads.first, features(of: machine) >= .files,
             !(isSafetyPhase && files.random.happens(0.05))
         else { return true }
-        guard machine.frozenUntil <= now, hasRoom(for: inputs, on: machine) else { return false }
-        store(inputs, on: machine)
+        for tree in job.uploads {
+            guard machine.frozenUntil <= now, hasRoom(for: tree, on: machine) else { return false }
+            store(tree, on: machine)
+        }
         guard isSafetyPhase, files.random.happens(0.5) else { return true }
-        ask(machine, .copyTree(inputs.digest, ack: job.ack), for: .files(.copyInputs(number)))
+        ask(machine, .copyTree(first.digest, ack: job.ack), for: .files(.copyInputs(number)))
         return false
     }
 
-    /// Whether a node may refuse a task with files: it lacks the inputs, or a member is older.
+    /// Whether a node may refuse a task: it lacks an upload, or a member is older.
     func mayRefuse(_ job: Job, by machine: Machine, asked: Int64) -> Bool {
-        guard let taskFiles = job.spec.files else { return false }
-        if files.isRollingUpgrade { return true }
-        guard let inputs = taskFiles.inputs else { return false }
-        return machine.blobs.storedSince(inputs.digest).map { $0 >= asked } ?? true
+        isBeyondOlderNodes(job.spec)
+            || job.uploads.contains { machine.blobs.storedSince($0.digest) ?? .max >= asked }
     }
 
     /// A client takes a snapshot of a task that has not ended, or reads what it has left.
@@ -45,25 +45,37 @@ extension World {
         guard let machine = anyMember(), features(of: machine) >= .files else { return }
         let job = clients.jobs[number]
         if outputChecker.outputs(of: job.id) != nil { return readResults(of: job, on: machine) }
-        if job.spec.files != nil {
+        if job.spec.array != nil {
+            readChunks(of: job.id, on: machine)
+        } else if job.hasFiles {
             ask(machine, .snapshot(job.id, path: nil), for: .files(.snapshot(number)))
         }
         let pause = files.random.nanoseconds(.milliseconds(500), .seconds(12))
         if isSafetyPhase { queue.insert(.client(.lookAtFiles(number)), at: now + pause) }
     }
 
-    /// Asks a node for the output files and the log of an ended task.
+    /// Asks a node for the output files and the log of an ended task, or of an array's chunks.
     func readResults(of job: Job, on machine: Machine) {
-        let outputs = outputChecker.outputs(of: job.id)
+        guard job.spec.array == nil else { return readChunks(of: job.id, on: machine) }
+        readResults(of: job.id, on: machine) {
+            .readLog(job.id, attempt: $0, from: .at(.beginning), waitAtMost: .zero)
+        }
+    }
+
+    /// Does so for one task or chunk; `logRequest` asks for the log of an attempt.
+    func readResults(
+        of task: TaskID, on machine: Machine, logRequest: (FencingToken) -> NodeRequest
+    ) {
+        let outputs = outputChecker.outputs(of: task)
         if let tree = outputs?.files?.digest, !machine.blobs.has(tree) {
             ask(machine, .locateTree(tree), for: .files(.locate(tree)))
         }
-        guard outputs?.log != nil, let token = outputChecker.standingAttempt(of: job.id) else {
+        guard outputs?.log != nil, let token = outputChecker.standingAttempt(of: task) else {
             return
         }
         ask(
-            machine, .readLog(job.id, attempt: token, from: .at(.beginning), waitAtMost: .zero),
-            for: .files(.readLog(ContainerID(task: job.id, token: token))))
+            machine, logRequest(token),
+            for: .files(.readLog(ContainerID(task: task, token: token))))
     }
 
     // MARK: Answers
@@ -74,7 +86,7 @@ extension World {
         switch (request, reply) {
         case (.copyInputs(let number), .treeCopies(let copies)):
             let job = clients.jobs[number]
-            guard let inputs = job.spec.files?.inputs, !job.isAcknowledged else { return }
+            guard let inputs = job.uploads.first, !job.isAcknowledged else { return }
             checkCopies(of: inputs.digest, copies, by: machine, asked: asked)
             ask(machine, .submit(job.spec, id: job.id, ack: job.ack), for: .submit(number))
         case (.locate(let tree), .treeHolders(let holders)) where !holders.isEmpty:
@@ -115,12 +127,16 @@ extension World {
         of id: ContainerID, _ reply: NodeReply, by machine: Machine, mustBeWhole: Bool
     ) {
         let whole = VirtualLog.entries(of: id)
+        let array = arrayChecker.chunk(of: id.task)?.array
         if case .log(let chunk, id.token?) = reply {
-            if chunk.entries == whole { return }
+            if chunk.entries == whole {
+                if array != nil, machine.node?.task(id.task) == nil { count(.collectedChunkRead) }
+                return
+            }
             guard chunk.entries.allSatisfy(whole.contains), chunk.isCopy || chunk.entries.isEmpty
             else { return checker.fail("\(machine.name) returned a wrong log for \(id)", at: now) }
         }
-        guard mustBeWhole, !checker.isCollected(id.task), !treeChecker.wasAnyNearlyFull,
+        guard mustBeWhole, !checker.isCollected(array ?? id.task), !treeChecker.wasAnyNearlyFull,
             let tree = outputChecker.outputs(of: id.task)?.log?.digest,
             machines.contains(where: { $0.blobs.has(tree) })
         else { return }

@@ -4,8 +4,9 @@ package import Model
 ///
 /// `sleep SECONDS [CODE]` runs that long and ends with the code (0), or at once when asked to;
 /// `stubborn SECONDS` ignores SIGTERM; `exit CODE` ends at once; `hog` runs out of memory;
-/// `busy SECONDS` uses more than it reserves; any other command does not exist. With `-v` as
-/// its last word a program writes a log.
+/// `busy SECONDS` uses more than it reserves; `members SECONDS N` runs that long for each member of
+/// its chunk, and fails for every index that is a multiple of N (none for 0); any other command does
+/// not exist. With `-v` as its last word a program writes a log.
 package struct Behaviour: Hashable, Sendable {
     /// How long it runs when nobody ends it.
     package var runTime: Duration = .milliseconds(1)
@@ -20,6 +21,11 @@ package struct Behaviour: Hashable, Sendable {
     /// Why it can't be started at all.
     package var startFailure: ContainerFailure?
 
+    /// Members fail whose index is a multiple of this; none do for 0.
+    private(set) var failureInterval: UInt32 = 0
+    /// The members of its chunk; empty for a plain task.
+    private let members: MemberIndices
+
     /// The last word of a command whose program writes a log.
     static let verboseFlag = "-v"
 
@@ -27,6 +33,7 @@ package struct Behaviour: Hashable, Sendable {
     package init(of spec: TaskSpec) {
         let words = spec.command
         writesLog = words.last == Behaviour.verboseFlag
+        members = spec.chunk?.indices ?? MemberIndices()
         let first = words.count > 1 ? words[1] : nil
         switch (words.first, first) {
         case ("sleep", let seconds?):
@@ -38,6 +45,10 @@ package struct Behaviour: Hashable, Sendable {
         case ("busy", let seconds?):
             runTime = Behaviour.duration(seconds)
             isBusy = true
+        case ("members", let seconds?):
+            runTime = Behaviour.duration(seconds) * members.count
+            failureInterval = words.count > 2 ? UInt32(words[2]) ?? 0 : 0
+            exit = ExitStatus(code: members.contains(where: fails) ? 1 : 0)
         case ("exit", let code?):
             exit = ExitStatus(code: Int32(code) ?? 0)
         case ("hog", _):
@@ -46,6 +57,19 @@ package struct Behaviour: Hashable, Sendable {
         default:
             startFailure = ContainerFailure(code: 127, message: "there is no such program")
         }
+    }
+
+    /// The members that have not succeeded when a chunk of several has ended so.
+    ///
+    /// A chunk that was killed had got halfway.
+    package func failedMembers(after end: ExitStatus) -> MemberBitmap? {
+        guard members.count > 1, end.code != 0 else { return nil }
+        let reached = end == exit && failureInterval > 0 ? members.count : members.count / 2
+        return MemberBitmap(members.indices.filter { $0 >= reached || fails(members[$0]) })
+    }
+
+    private func fails(_ index: UInt32) -> Bool {
+        failureInterval > 0 && index.isMultiple(of: failureInterval)
     }
 
     private static func duration(_ seconds: String) -> Duration {

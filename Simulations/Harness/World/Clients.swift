@@ -9,6 +9,10 @@ enum ClientStep {
     case retry(Int)
     /// Wishes a task to end.
     case cancel(Int)
+    /// Cancels a task again and again, until it has ended.
+    case insist(Int)
+    /// Cancels all tasks with a label.
+    case cancelLabel(String)
     /// Reads a log or sends a signal, to see that it is answered.
     case meddle(Int)
     /// Declares a node gone whose disk was lost; repeated, since its session must end first.
@@ -57,8 +61,16 @@ struct Job: Sendable {
     /// is then on its own disk alone, however many others hold the task.
     var newerDisks: Set<DiskIdentity> = []
 
-    /// Whether its attempts can leave files or a log in the blob store.
-    var leavesTrees: Bool { spec.files != nil || spec.command.last == Behaviour.verboseFlag }
+    /// Whether its containers have a `/work`.
+    var hasFiles: Bool { spec.files != nil || spec.dependencies.contains { $0.upload != nil } }
+
+    /// The trees that its client uploads: inputs, and an array's entries.
+    var uploads: [FileTree] { [spec.files?.inputs, spec.array?.entries].compactMap { $0 } }
+
+    /// Whether it has entries, or its attempts can leave files or a log in the blob store.
+    var leavesTrees: Bool {
+        hasFiles || spec.array?.entries != nil || spec.command.last == Behaviour.verboseFlag
+    }
 
     /// Whether everybody must have what a newer version wrote of it.
     ///
@@ -80,6 +92,7 @@ struct Clients {
     enum Purpose: Equatable {
         case submit(Int)
         case cancel(Int)
+        case bulkCancel
         case meddle
         case token(joiner: Int)
         case join

@@ -40,4 +40,6 @@ package struct Counts: Sendable {
     package var incidents: [FaultKind: Int] = [:]
     /// What happened with files, by kind.
     package var files: [FileActivity: Int] = [:]
+    /// What happened with arrays and dependencies, by kind.
+    package var arrays: [ArrayActivity: Int] = [:]
 }

@@ -62,7 +62,7 @@ final class Machine {
     var backup: (disk: VirtualDisk, blobs: VirtualBlobs)?
     /// Whether its daemon is of the next version, which writes what this one does not know.
     var isNewer = false
-    /// Whether its daemon is of the version before files, and waits for its upgrade.
+    /// Whether its daemon has a lower feature level, and waits for its upgrade.
     var isOlder = false
     /// Whether it was a copy, and its daemon has ended for good.
     var isEnded = false

@@ -53,6 +53,12 @@ package struct Scenario: Sendable {
     package var isRollingUpgrade: Bool?
     /// Whether the run goes on until unneeded trees are gone; `nil` draws it.
     package var awaitsCleanup: Bool?
+    /// The share of tasks that chunks and dependents replace, 0…1; `nil` draws it.
+    package var arrayShare: Double?
+    /// Whether an array has more chunks than one page of results holds; `nil` draws it.
+    package var hasLargeArray: Bool?
+    /// Whether an array of a million members is submitted and canceled; `nil` draws it.
+    package var hasHugeArray: Bool?
     /// A rule that is broken on purpose.
     package var mutation: Mutation?
     /// Which signatures packets carry.

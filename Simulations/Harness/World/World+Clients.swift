@@ -13,6 +13,17 @@ extension World {
             .tell(machine.index, life: machine.life, .request(id, request)), at: now)
     }
 
+    /// A request reaches its node, which is about to handle it.
+    func note(_ id: RequestID, _ request: NodeRequest, at machine: Machine) {
+        switch request {
+        case .submit(let spec, let task, _):
+            noteSubmission(id, of: spec, as: task, at: machine)
+            noteDependent(id, spec, as: task, at: machine)
+        case .cancelMatching(let filter): noteBulkCancel(id, filter, at: machine)
+        default: break
+        }
+    }
+
     func perform(_ step: ClientStep) {
         switch step {
         case .submit(let number):
@@ -20,6 +31,8 @@ extension World {
             submit(number)
         case .retry(let number): submit(number)
         case .cancel(let number): cancel(number)
+        case .insist(let number): insistOnCancel(of: number)
+        case .cancelLabel(let label): cancel(label: label)
         case .meddle(let number): meddle(number)
         case .lookAtFiles(let number): lookAtFiles(of: number)
         case .importImage(let number): importImage(number)
@@ -93,6 +106,7 @@ extension World {
                     + "\(Trace.seconds(wait)) s", at: now)
         }
         checkFeatureGate(request, reply, by: machine)
+        checkParentsKnown(request, reply, by: machine)
         // What somebody says of whom nobody hears is good for nothing: the client asks others, too.
         guard !machine.isShutOut else { return }
         switch (entry.purpose, reply) {
@@ -101,10 +115,8 @@ extension World {
         case (.submit(let number), .refused(let refusal)):
             refused(clients.jobs[number], refusal, by: machine, asked: entry.asked)
         case (.files(let asked), _): replied(to: asked, reply, by: machine, asked: entry.asked)
-        case (.cancel(let number), .accepted):
-            clients.jobs[number].isCancelSettled = true
-            clients.jobs[number].cancelDisk = DiskIdentity(
-                machine: machine.index, incarnation: machine.incarnation)
+        case (.cancel(let number), .accepted): cancelAccepted(number, by: machine)
+        case (.bulkCancel, .canceled(let tasks)): canceledInBulk(request, tasks, by: machine)
         case (.cancel(let number), .refused(let refusal)):
             if refusal.code == .conflict { clients.jobs[number].isCancelSettled = true }
         case (.nameImage(let number), .accepted): imageNamed(number, by: machine)
@@ -116,10 +128,17 @@ extension World {
         }
     }
 
+    func cancelAccepted(_ number: Int, by machine: Machine) {
+        clients.jobs[number].isCancelSettled = true
+        clients.jobs[number].cancelDisk = DiskIdentity(
+            machine: machine.index, incarnation: machine.incarnation)
+    }
+
     /// A valid task is refused only for a reason that passes; the client then asks again.
     private func refused(_ job: Job, _ refusal: Refusal, by machine: Machine, asked: Int64) {
         // A node may not have heard of an image yet.
         if refusal.code == .notFound, job.spec.rootfs != .host { return }
+        if refusal.code == .notFound, lacksParent(of: job.spec, machine) { return }
         if refusal.code == .conflict, mayRefuse(job, by: machine, asked: asked) { return }
         guard [.conflict, .invalid, .notFound].contains(refusal.code) else { return }
         checker.fail("task \(job.id) was refused by \(machine.name): \(refusal.message)", at: now)
@@ -141,8 +160,8 @@ extension World {
                 "task \(task) was acknowledged by \(machine.name) with \(copies) copies, but "
                     + "only \(holders.count) disks hold it", at: now)
         }
-        if isChecked, let inputs = clients.jobs[number].spec.files?.inputs {
-            checkCopies(of: inputs.digest, copies, by: machine, asked: asked)
+        for tree in clients.jobs[number].uploads where isChecked {
+            checkCopies(of: tree.digest, copies, by: machine, asked: asked)
         }
         for holder in holders {
             let disk = DiskIdentity(machine: holder.index, incarnation: holder.incarnation)

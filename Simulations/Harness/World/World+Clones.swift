@@ -144,6 +144,13 @@ extension World {
                 }
             if mayHold { clients.jobs[number].mayWaitForCopy = true }
         }
+        // Parents come before their dependents.
+        for number in clients.jobs.indices
+        where clients.jobs[number].spec.dependencies.contains(where: {
+            job(of: $0.parent)?.mayWaitForCopy == true
+        }) {
+            clients.jobs[number].mayWaitForCopy = true
+        }
     }
 
     /// Whether a node may hold a task of which it knows this much.

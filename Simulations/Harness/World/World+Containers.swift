@@ -39,6 +39,8 @@ extension World {
         let steps = machine.runtime.perform(command, on: id, refusal: refusal)
         if case .create(let spec) = command {
             checkImage(of: spec, id, on: machine)
+            checkChunk(spec, id, on: machine)
+            checkImports(of: spec, id, on: machine)
             checkInputs(of: spec, id, on: machine)
             checkRoom(for: id, on: machine)
             counts.creates += 1
@@ -85,9 +87,11 @@ extension World {
         if machine.runtime[id]?.behaviour.writesLog == true { machine.logs.insert(id) }
         if !isStudy { outputChecker.ran(id) }
         clients.started(id.task, at: now)
+        checkParents(of: id, on: machine)
         guard !isGivenUp(id, on: machine) else { return }
-        checker.started(
-            id, on: machine.name, at: now, attemptsMax: clients.attemptsMax(of: id.task))
+        let owner = arrayChecker.chunk(of: id.task)?.array ?? id.task
+        checker.started(id, on: machine.name, at: now, attemptsMax: clients.attemptsMax(of: owner))
+        checkChunkStart(id, on: machine)
     }
 
     func liveEnded(_ id: ContainerID, _ event: ContainerEvent?, on machine: Machine) {

@@ -79,12 +79,22 @@ extension World {
         machine.isOlder ? World.olderVersion : machine.isNewer ? "next" : SoftwareVersion.text
     }
 
-    /// What a daemon from before files calls its version.
+    /// What a daemon with a lower feature level calls its version.
     static let olderVersion = "previous"
 
     /// What the daemons of a machine can do.
     func features(of machine: Machine) -> FeatureLevel {
-        machine.isOlder ? .initial : scenario.features
+        guard machine.isOlder else { return scenario.features }
+        return files.isRollingUpgrade ? .initial : .files
+    }
+
+    /// Whether some nodes start with an older version.
+    var isRollingUpgrade: Bool { files.isRollingUpgrade || arrays.isRollingUpgrade }
+
+    /// Whether a task needs something that the run's older nodes lack.
+    func isBeyondOlderNodes(_ spec: TaskSpec) -> Bool {
+        if spec.array != nil || !spec.dependencies.isEmpty { return isRollingUpgrade }
+        return spec.files != nil && files.isRollingUpgrade
     }
 
     /// What the next version writes into records, and this one does not know.

@@ -20,6 +20,7 @@ extension World {
         }
         settle()
         auditFiles()
+        auditArrays()
         checkAnswers()
     }
 

@@ -47,12 +47,24 @@ extension World {
 
     /// Looks at confirmed ends, and at tasks with files; the status of any other costs too much.
     private func checkChange(of task: TaskID, on machine: Machine) {
-        guard let node = machine.node, let job = job(of: task),
-            job.leavesTrees || node.hasEnded(task), let status = node.task(task)
+        let isChunk = chunk(task, on: machine) != nil
+        guard let node = machine.node, let job = job(owning: task) else { return }
+        let hasEnded = node.hasEnded(task)
+        if !isChunk, job.spec.array != nil { checkView(of: job, on: machine) }
+        guard job.leavesTrees || hasEnded || (isCollecting && arrayChecker.close(of: task) != nil)
         else { return }
-        if job.leavesTrees { checkFiles(of: status, by: machine) }
-        guard node.hasEnded(task) else { return }
-        historyChecker.ended(task, at: now)
+        guard let status = node.task(task) else {
+            if !isChunk { checkDependents(ofDropped: task, by: machine) }
+            return
+        }
+        // The members that failed are among a chunk's outputs.
+        if job.leavesTrees || isChunk { checkFiles(of: status, job, by: machine) }
+        guard hasEnded else { return }
+        if arrays.share > 0, arrayChecker.close(of: task)?.kind.shownState != status.state {
+            checker.fail(
+                "task \(task) is \(status.state) on \(machine.name), but not in the lock", at: now)
+        }
+        if !isChunk { historyChecker.ended(task, at: now) }
         checker.saw(
             status, wasCancelWished: job.isCancelWished,
             lackedInputs: treeChecker.lackedInputs(task), by: machine.name, at: now)
@@ -94,7 +106,8 @@ extension World {
 
     /// No program is started of which its node knows that it is not wanted any more.
     func checkStart(of id: ContainerID, on machine: Machine) {
-        guard machine.node?.task(id.task)?.isCancelRequested == true else { return }
+        let owner = arrayChecker.chunk(of: id.task)?.array ?? id.task
+        guard machine.node?.task(owner)?.isCancelRequested == true else { return }
         checker.fail(
             "\(machine.name) started \(id) although it knew that the task was canceled", at: now)
     }

@@ -18,6 +18,10 @@ package struct RunReport: Sendable {
     package var seconds: Double
     /// How many tasks ended in which state.
     package var states: [TaskState: Int]
+    /// How many of the tasks were arrays.
+    package var arrayCount: Int
+    /// How many of the tasks had dependencies.
+    package var dependentCount: Int
 }
 
 extension World {
@@ -69,7 +73,10 @@ extension World {
             clients.historyCap = (countMax: 2 + files.random.index(below: 40), keptAtLeast: short)
             clients.retention = .seconds(3_600)
         }
-        guard files.isRollingUpgrade else { return }
+        if scenario.features >= .arrays {
+            arrays.draw(for: scenario, hasOlderNodes: files.isRollingUpgrade)
+        }
+        guard isRollingUpgrade else { return }
         // With one or two older nodes the upgrade often ends while faults still happen.
         let olderCount = [1, 2, machines.count][files.random.index(below: 3)]
         for machine in machines.shuffled(using: &files.random).prefix(olderCount) {
@@ -119,31 +126,42 @@ extension World {
 
     /// Plans all submissions, cancels and other requests over the safety phase.
     private func plan() {
-        let span = scenario.safetyPhase
-        for _ in 0..<scenario.taskCount {
-            let due = now + clients.random.duration(upTo: span).nanoseconds
-            let wall = VirtualClock().wall(at: due)
-            let id = TaskID(at: wall, using: &clients.random)
-            var job = Job(id: id, spec: drawSpec())
-            switch clients.random.index(below: 6) {
-            case 0: job.ack = .copies(1)
-            case 1: job.ack = .copies(3)
-            case 2: job.ack = .majority
-            default: job.ack = .copies(2)
-            }
-            let number = clients.add(job)
-            queue.insert(.client(.submit(number)), at: due)
-            if job.leavesTrees {
-                let pause = files.random.duration(upTo: .seconds(2)).nanoseconds
-                queue.insert(.client(.lookAtFiles(number)), at: due + pause)
-            }
-            let later = due + clients.random.duration(upTo: .seconds(6)).nanoseconds
-            if clients.random.happens(0.12) {
-                queue.insert(.client(.cancel(number)), at: later)
-            } else if clients.random.happens(0.1) {
-                queue.insert(.client(.meddle(number)), at: later)
-            }
+        for _ in planArrays()..<scenario.taskCount {
+            let due = now + clients.random.duration(upTo: scenario.safetyPhase).nanoseconds
+            plan(drawJob(at: due), at: due)
         }
+    }
+
+    /// Plans a job's submission and what its client does afterwards; returns its number.
+    @discardableResult
+    func plan(_ job: Job, at due: Int64) -> Int {
+        let number = clients.add(job)
+        queue.insert(.client(.submit(number)), at: due)
+        if job.leavesTrees {
+            let pause = files.random.duration(upTo: .seconds(2)).nanoseconds
+            queue.insert(.client(.lookAtFiles(number)), at: due + pause)
+        }
+        let later = due + clients.random.duration(upTo: .seconds(6)).nanoseconds
+        if clients.random.happens(0.12) {
+            queue.insert(.client(.cancel(number)), at: later)
+        } else if clients.random.happens(0.1) {
+            queue.insert(.client(.meddle(number)), at: later)
+        }
+        return number
+    }
+
+    /// A plain task that is to be submitted at this time.
+    func drawJob(at due: Int64) -> Job {
+        let id = TaskID(at: VirtualClock().wall(at: due), using: &clients.random)
+        var job = Job(id: id, spec: drawSpec())
+        arrays.label(&job.spec)
+        switch clients.random.index(below: 6) {
+        case 0: job.ack = .copies(1)
+        case 1: job.ack = .copies(3)
+        case 2: job.ack = .majority
+        default: job.ack = .copies(2)
+        }
+        return job
     }
 
     private func drawSpec() -> TaskSpec {
@@ -196,6 +214,8 @@ extension World {
         }
         return RunReport(
             seed: scenario.seed, violation: checker.violation, traceHash: trace.hash,
-            counts: counts, faults: faults, seconds: Double(now) / 1e9, states: states)
+            counts: counts, faults: faults, seconds: Double(now) / 1e9, states: states,
+            arrayCount: clients.jobs.count { $0.spec.array != nil },
+            dependentCount: clients.jobs.count { !$0.spec.dependencies.isEmpty })
     }
 }

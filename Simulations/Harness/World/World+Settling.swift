@@ -85,12 +85,13 @@ extension World {
     /// Whether nobody who is there can be expected to bring the task to its end.
     func isExcused(_ job: Job) -> Bool {
         if !job.disks.isEmpty, job.disks.allSatisfy({ isAway($0) }) { return true }
+        if isExcusedByParent(job) { return true }
         guard !absentees.isEmpty else { return false }
         // A task that waits for its node may wait for one that is away; a client that stays with
         // its node may wait for it, too.
         if job.spec.onPartition == .wait { return true }
-        // The others may know an absent node as older, and then refuse files.
-        if !job.isAcknowledged, job.spec.files != nil, files.isRollingUpgrade { return true }
+        // The others may know an absent node as older, and then refuse what it lacks.
+        if !job.isAcknowledged, isBeyondOlderNodes(job.spec) { return true }
         return !job.isAcknowledged && isCollecting
             && job.machine.map { absentees.contains($0) } ?? false
     }
@@ -174,7 +175,7 @@ extension World {
     func answerMax(for purpose: Clients.Purpose) -> Int64 {
         let treeWait: Duration =
             switch purpose {
-            case .submit(let number) where clients.jobs[number].spec.files?.inputs != nil:
+            case .submit(let number) where !clients.jobs[number].uploads.isEmpty:
                 blobTiming.copyTimeMax
             case .files(.copyInputs): blobTiming.copyTimeMax
             case .files(.snapshot): blobTiming.storeWait

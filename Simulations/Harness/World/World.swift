@@ -62,8 +62,10 @@ package final class World {
     var outputChecker: OutputChecker
     var treeChecker = TreeChecker()
     var historyChecker = HistoryChecker()
+    var arrayChecker = ArrayChecker()
     var clients: Clients
     var files: FileWorkload
+    var arrays: ArrayWorkload
     /// The images that tasks may need.
     let library: ImageLibrary
     var namedImages: Set<Int> = []
@@ -115,6 +117,7 @@ package final class World {
         clients = Clients(seed: seeds.next())
         library = ImageLibrary(seed: scenario.seed)
         files = FileWorkload(seed: scenario.seed)
+        arrays = ArrayWorkload(seed: scenario.seed)
         let logStoreWait = BlobTiming(profile: scenario.profile).logStoreWait
         outputChecker = OutputChecker(storeWait: logStoreWait / VirtualClock.rateMax)
         faults = Faults(
@@ -199,12 +202,11 @@ package final class World {
         }
         counts.nodeEvents += 1
         if !isStudy { trace.note(event, by: machine, at: now) }
-        if case .request(let request, .submit(let spec, let task, _)) = event {
-            noteSubmission(request, of: spec, as: task, at: machine)
-        }
+        if case .request(let id, let request) = event { note(id, request, at: machine) }
         var pending: [NodeEffect] = []
         swap(&pending, &effects)
         machine.node?.handle(event, at: machine.clock.local(at: now)) { pending.append($0) }
+        readCloses(from: machine)
         var ending: String?
         for effect in pending {
             if !isStudy { trace.note(effect, by: machine, at: now) }

@@ -1,0 +1,55 @@
+/// What a run counts about arrays and dependencies, to show that its checks had something to check.
+package enum ArrayActivity: String, Sendable, CaseIterable {
+    /// All members of an array have succeeded.
+    case arrayComplete
+    /// An array has run to its end, and some members have failed or were lost.
+    case arrayFailed
+    /// An array was stopped by its limit of failures.
+    case arrayStoppedByFailures
+    /// An array was canceled.
+    case arrayCanceled
+    /// An array of a million members was canceled.
+    case hugeArrayCanceled
+    /// An array has ended with more than one page of results.
+    case arrayWithSeveralPages
+    /// An array was collected, and has left one interval of births.
+    case arrayCollected
+    /// The program of a chunk has started.
+    case chunkStarted
+    /// The same, for a chunk that had run before.
+    case chunkRestarted
+    /// The same, for a chunk that has entries.
+    case chunkWithEntries
+    /// A chunk has failed, and has named the members that did.
+    case chunkPartlyFailed
+    /// A chunk was lost with its node.
+    case chunkLost
+    /// A chunk was closed because its array was stopped.
+    case chunkStopped
+    /// As many chunks of an array ran as its limit allows.
+    case parallelLimitReached
+    /// The log of a chunk was read through a node that had collected its row.
+    case collectedChunkRead
+    /// A task or chunk has started after the success of a parent.
+    case startedAfterSuccess
+    /// A task or chunk has started after any end of a parent.
+    case startedAfterAny
+    /// A task or chunk has started after the failure of a parent.
+    case startedAfterFailure
+    /// A task or chunk has started after an array.
+    case startedAfterArray
+    /// A chunk of an array with dependencies has started.
+    case dependentChunkStarted
+    /// A container was given the outputs of a task.
+    case taskOutputsImported
+    /// A container was given the outputs of several chunks of an array.
+    case arrayOutputsImported
+    /// A dependent was canceled because a parent's end did not meet its condition.
+    case dependentCanceled
+    /// A dependent has failed because a parent was collected.
+    case dependentOrphaned
+    /// A dependent was refused because its node did not know a parent.
+    case refusedForUnknownParent
+    /// A task or array was canceled by its label.
+    case canceledInBulk
+}

@@ -1,0 +1,79 @@
+import Cluster
+import Lock
+import Model
+
+/// Remembers the lock's closes, which chunk each task is, and what nodes owe their clients.
+struct ArrayChecker {
+    /// The entries of the lock's log up to this one have been read.
+    var readIndex: UInt64 = 0
+    /// Submissions that must be refused, because their node did not know a parent.
+    var withUnknownParent: Set<RequestID> = []
+    /// For each bulk cancel, the matching tasks that were open on its node when it arrived.
+    var bulkTargets: [RequestID: [TaskID]] = [:]
+    private(set) var ledgers: [TaskID: ArrayLedger] = [:]
+    private var names: [TaskID: PartNames] = [:]
+    private var arraysByOrigin: [BootID: TaskID] = [:]
+    private var chunks: [TaskID: ChunkID] = [:]
+    private var closes: [TaskID: TaskOutcome] = [:]
+    private var dropped: Set<TaskID> = []
+    private var firstClaims: [TaskID: Int64] = [:]
+    /// The chunks of each array whose programs have started.
+    private var started: [TaskID: Set<TaskID>] = [:]
+
+    // MARK: Events
+
+    /// A client is going to submit an array.
+    mutating func add(_ array: TaskID, _ spec: ArraySpec) {
+        let parts = PartNames(array: array)
+        ledgers[array] = ArrayLedger(spec)
+        names[array] = parts
+        arraysByOrigin[parts.birth(ofChunk: 0).origin] = array
+    }
+
+    /// A task has turned out to be a chunk.
+    mutating func identify(_ task: TaskID, as chunk: ChunkID) { chunks[task] = chunk }
+
+    /// The lock has closed a task for the first time; returns the chunk that it is, if any.
+    mutating func closed(_ close: CommittedClose) -> ChunkID? {
+        closes[close.task] = close.outcome
+        if let birth = close.birth, let array = arraysByOrigin[birth.origin] {
+            chunks[close.task] = ChunkID(array: array, number: Int(birth.sequence) - 1)
+        }
+        guard let chunk = chunks[close.task] else { return nil }
+        ledgers[chunk.array]?.closed(chunk.number, close.outcome)
+        return chunk
+    }
+
+    /// A claim on a chunk was granted.
+    mutating func claimed(_ task: TaskID, at time: Int64) {
+        if firstClaims[task] == nil { firstClaims[task] = time }
+    }
+
+    /// A chunk's program has started; returns whether that was the first time.
+    mutating func didStart(_ task: TaskID, of array: TaskID) -> Bool {
+        started[array, default: []].insert(task).inserted
+    }
+
+    /// A node has dropped a task from its table; returns whether it is the first.
+    mutating func isFirstDrop(of task: TaskID) -> Bool { dropped.insert(task).inserted }
+
+    /// Whether some node has dropped a task from its table, which its disk may not know yet.
+    func isDropped(_ task: TaskID) -> Bool { dropped.contains(task) }
+
+    // MARK: Queries
+
+    /// The committed close of a task, chunk or array.
+    func close(of task: TaskID) -> TaskOutcome? { closes[task] }
+
+    /// The chunk that a task is known to be.
+    func chunk(of task: TaskID) -> ChunkID? { chunks[task] }
+
+    /// The IDs and births of an array's parts.
+    func parts(of array: TaskID) -> PartNames { names[array] ?? PartNames(array: array) }
+
+    /// When a chunk was first claimed.
+    func firstClaim(of task: TaskID) -> Int64? { firstClaims[task] }
+
+    /// The chunks of an array whose programs have started, in no order.
+    func startedChunks(of array: TaskID) -> Set<TaskID> { started[array] ?? [] }
+}

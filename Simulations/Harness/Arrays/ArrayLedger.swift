@@ -1,0 +1,119 @@
+package import Cluster
+package import Model
+
+/// What the lock has committed for the chunks of one array, and what follows from that alone.
+package struct ArrayLedger: Sendable {
+    /// The array.
+    package let spec: ArraySpec
+    /// The committed close of each chunk that has one.
+    package private(set) var closes: [Int: TaskOutcome] = [:]
+    /// How many members are complete, have failed and were lost.
+    package private(set) var endedCounts: [TaskState: Int] = [:]
+    /// The chunks that have a close other than "stopped".
+    private var finished: [Int] = []
+
+    /// Makes the ledger of an array without closes.
+    package init(_ spec: ArraySpec) {
+        self.spec = spec
+    }
+
+    /// The lock has closed a chunk.
+    package mutating func closed(_ number: Int, _ outcome: TaskOutcome) {
+        closes[number] = outcome
+        guard outcome.kind != .canceled else { return }
+        finished.append(number)
+        for state in states(ofChunk: number) { endedCounts[state, default: 0] += 1 }
+    }
+
+    // MARK: Queries
+
+    /// The indices of a chunk's members.
+    package func indices(ofChunk number: Int) -> [UInt32] {
+        let end = min((number + 1) * spec.chunkSize, spec.indices.count)
+        return (number * spec.chunkSize..<end).map { spec.indices[$0] }
+    }
+
+    /// Whether fewer than `parallelMax` chunks below this one are unfinished.
+    package func isInWindow(_ number: Int) -> Bool {
+        number - finished.count { $0 < number } < spec.parallelMax
+    }
+
+    /// The chunks that are complete, have failed or were lost, in rising order.
+    package var finishedChunks: [Int] { finished.sorted() }
+
+    /// Whether every chunk has run to its end.
+    package var isFinished: Bool { finished.count == spec.chunkCount }
+
+    /// How many members have failed or were lost.
+    package var failureCount: Int { (endedCounts[.failed] ?? 0) + (endedCounts[.lost] ?? 0) }
+
+    /// Whether enough members have failed to stop the array.
+    package var hasTooManyFailures: Bool { failureCount >= spec.failuresMax }
+
+    /// How many members are in each state once the array has ended.
+    package var finalCounts: [TaskState: Int] {
+        var counts = endedCounts
+        counts[.canceled] = spec.indices.count - endedCounts.values.reduce(0, +)
+        return counts.filter { $0.value > 0 }
+    }
+
+    /// The members that have failed or were lost.
+    package var failedIndices: MemberIndices {
+        MemberIndices(
+            rising: finishedChunks.filter { closes[$0]?.kind != .complete }.flatMap { number in
+                zip(indices(ofChunk: number), states(ofChunk: number))
+                    .filter { $0.1 != .complete }.map(\.0)
+            })
+    }
+
+    /// The output files of the chunks, in order.
+    package var outputFiles: [BlobDigest] {
+        finishedChunks.compactMap { closes[$0]?.storedOutputs.files?.digest }
+    }
+
+    /// Why the array cannot have ended so; `nil` when it can.
+    package func objection(to kind: TaskOutcome.Kind, isCancelDue: Bool) -> String? {
+        switch kind {
+        case .complete where endedCounts[.complete] != spec.indices.count:
+            "only \(endedCounts[.complete] ?? 0) of its \(spec.indices.count) members are complete"
+        case .failed where failureCount == 0: "no member has failed"
+        case .failed where !isFinished && !hasTooManyFailures:
+            "only \(finished.count) of its \(spec.chunkCount) chunks have ended"
+        case .canceled where !isCancelDue: "no client canceled it"
+        case .lost: "an array is never lost"
+        default: nil
+        }
+    }
+
+    /// Whether no node can start another chunk, however little it knows: the window is closed.
+    package var isSealed: Bool {
+        let firstOpen = (0..<spec.chunkCount).first { closes[$0] == nil }
+        return firstOpen.map { !isInWindow($0) } ?? true
+    }
+
+    private func states(ofChunk number: Int) -> [TaskState] {
+        guard let outcome = closes[number] else { return [] }
+        let size = min(spec.chunkSize, spec.indices.count - number * spec.chunkSize)
+        guard outcome.kind == .failed, let failed = outcome.storedOutputs.failedMembers else {
+            return Array(repeating: outcome.kind.shownState, count: size)
+        }
+        return (0..<size).map { failed.contains($0) ? .failed : .complete }
+    }
+}
+
+extension TaskOutcome {
+    /// What the attempt has left, as its close names it.
+    var storedOutputs: AttemptOutputs { AttemptOutputs.split(reason).outputs }
+}
+
+extension TaskOutcome.Kind {
+    /// The state of a task that has ended so.
+    var shownState: TaskState {
+        switch self {
+        case .complete: .complete
+        case .failed: .failed
+        case .canceled: .canceled
+        case .lost: .lost
+        }
+    }
+}

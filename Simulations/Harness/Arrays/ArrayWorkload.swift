@@ -1,0 +1,149 @@
+import Model
+
+/// Draws a run's arrays, dependency graphs and labels.
+///
+/// It has a sequence of its own, so a run without them is drawn as if they did not exist.
+struct ArrayWorkload {
+    /// How large an array is.
+    enum Size {
+        /// Up to a few dozen chunks.
+        case ordinary
+        /// More chunks than one page of results holds.
+        case large
+        /// A million members, which only a cancel ends.
+        case huge
+    }
+
+    /// Draws every choice about arrays and dependencies.
+    var random: SeededGenerator
+    /// The share of the run's tasks that chunks and dependents replace; 0 when there are none.
+    private(set) var share = 0.0
+    /// The arrays that are not of the ordinary size.
+    private(set) var rareSizes: [Size] = []
+    /// Whether some nodes start with a version that has files, but no arrays.
+    private(set) var isRollingUpgrade = false
+
+    /// The size of a huge array.
+    static let hugeCount = 1_000_000
+    /// The labels by which tasks are canceled in bulk.
+    static let labels = ["batch=a", "batch=b"]
+    /// How many chunks of an ordinary array run one after another at most, so that it ends soon.
+    private static let roundsMax = 8
+    /// About how many chunks the cluster has room for at once.
+    private static let chunkRoom = 16
+
+    init(seed: UInt64) {
+        random = SeededGenerator(seed: Digest.mix(Digest.mix(Digest.start, 2), seed))
+    }
+
+    /// Draws the kind of run, as far as the scenario leaves it open.
+    mutating func draw(for scenario: Scenario, hasOlderNodes: Bool) {
+        // Beside older nodes most submissions wait until the faults are over.
+        share = scenario.arrayShare ?? (hasOlderNodes ? 0.1 : pick([0.2, 0.35, 0.5]))
+        guard share > 0 else { return }
+        let drawn = (random.happens(0.08), random.happens(0.12), random.happens(0.05))
+        if scenario.hasLargeArray ?? (drawn.0 && scenario.taskCount >= 200) {
+            rareSizes.append(.large)
+        }
+        if scenario.hasHugeArray ?? drawn.1 { rareSizes.append(.huge) }
+        isRollingUpgrade = scenario.isRollingUpgrade == nil && !hasOlderNodes && drawn.2
+    }
+
+    /// Gives some tasks a label.
+    mutating func label(_ spec: inout TaskSpec) {
+        if share > 0, random.happens(0.1) { spec.labels = [pick(ArrayWorkload.labels)] }
+    }
+
+    // MARK: Graphs
+
+    /// The parents of each task of a graph, by their places in it; parents come first.
+    mutating func graph() -> [[Int]] {
+        let count = 2 + random.index(below: 4)
+        return switch random.index(below: 4) {
+        case 0: (0..<count).map { $0 == 0 ? [] : [$0 - 1] }
+        case 1: (0..<count).map { $0 == 0 ? [] : [0] }
+        case 2: (0..<count).map { $0 == count - 1 ? Array(0..<$0) : [] }
+        default: [[], [0], [0], [1, 2]]
+        }
+    }
+
+    /// A dependency on a task; most have a condition that its program can meet.
+    mutating func dependency(on parent: Job) -> Dependency {
+        let likely: Dependency.Condition = parent.isBoundToFail ? .failure : .success
+        let condition = random.happens(0.65) ? likely : pick([.success, .any, .any, .failure])
+        let uploads = condition == .success && parent.spec.files != nil && random.happens(0.7)
+        return Dependency(on: parent.id, condition, upload: uploads ? pick(["", "out"]) : nil)
+    }
+
+    // MARK: Arrays
+
+    /// Makes an array of a task; its chunks take about `runTime` in all.
+    mutating func makeArray(of spec: inout TaskSpec, _ size: Size, runTime: Duration) {
+        var array = layout(size)
+        let width = min(array.parallelMax, ArrayWorkload.chunkRoom)
+        let rounds = (array.chunkCount + width - 1) / width
+        if spec.restart == .always { spec.restart = .onFailure(restartsMax: 1) }
+        if size == .ordinary, random.happens(0.3) { array.failuresMax = 1 + random.index(below: 4) }
+        // A huge array must not wait for a node, because it has to stop.
+        if size == .huge { spec.onPartition = .rerun }
+        spec.array = array
+        guard rounds > 2 || random.happens(0.8) else { return }
+        let chunkTime = size == .huge ? .seconds(6) : runTime * random.fraction() / rounds
+        let failureInterval =
+            size == .huge || random.happens(0.55)
+            ? 0 : 1 + random.index(below: array.indices.count) + (size == .large ? 20 : 0)
+        let isVerbose = spec.command.last == Behaviour.verboseFlag
+        spec.command = [
+            "members", "\((chunkTime / array.chunkSize).seconds)", "\(failureInterval)",
+        ]
+        if isVerbose { spec.command.append(Behaviour.verboseFlag) }
+    }
+
+    private mutating func layout(_ size: Size) -> ArraySpec {
+        let chunkSize = size == .huge ? pick([1, 200]) : pick([1, 1, 1, 2, 3, 7, 100, 1_024])
+        let (chunkCount, parallelMax): (Int, Int) =
+            switch size {
+            case .ordinary:
+                (1 + random.index(below: pick([4, 12, 30])), pick([1, 2, 2, 3, 8, 4_096]))
+            case .large: (257 + random.index(below: 30), pick([16, 64, 4_096]))
+            case .huge: (ArrayWorkload.hugeCount / chunkSize, pick([2, 16, 150]))
+            }
+        let missing = size == .huge ? 0 : random.index(below: chunkSize)
+        var array = ArraySpec(indices: indices(count: chunkCount * chunkSize - missing))
+        array.chunkSize = chunkSize
+        array.parallelMax =
+            size == .ordinary
+            ? max(parallelMax, (chunkCount - 1) / ArrayWorkload.roundsMax + 1) : parallelMax
+        return array
+    }
+
+    /// One range, or two with a gap between them.
+    private mutating func indices(count: Int) -> MemberIndices {
+        let firstCount = random.happens(0.3) ? 1 + random.index(below: count) : count
+        var indices = MemberIndices()
+        var first: UInt32 = pick([0, 1, 1, 1, 500])
+        for partCount in [firstCount, count - firstCount] where partCount > 0 {
+            let step: UInt32 = pick([1, 1, 1, 3])
+            let last = first + UInt32(partCount - 1) * step
+            indices.append(first...last, step: step)
+            first = last + 11
+        }
+        return indices
+    }
+
+    private mutating func pick<Value>(_ values: [Value]) -> Value {
+        values[random.index(below: values.count)]
+    }
+}
+
+extension Job {
+    /// Whether it is an array that never ends by itself within a run.
+    var isHuge: Bool { spec.array?.indices.count == ArrayWorkload.hugeCount }
+
+    /// Whether its program fails in every attempt, for at least one member.
+    fileprivate var isBoundToFail: Bool {
+        let behaviour = Behaviour(of: spec)
+        return behaviour.exit.code != 0 || behaviour.startFailure != nil
+            || behaviour.failureInterval > 0
+    }
+}

@@ -1,0 +1,141 @@
+import Cluster
+import Lock
+import Model
+
+/// The promises about arrays that hold at every step, judged by containers and the lock's closes.
+extension World {
+    /// The job of a task, or of the array that it is a chunk of.
+    func job(owning task: TaskID) -> Job? { job(of: arrayChecker.chunk(of: task)?.array ?? task) }
+
+    /// The chunk that a task is; a node that has its row tells which.
+    func chunk(_ task: TaskID, on machine: Machine) -> ChunkID? {
+        guard arrays.share > 0, clients.number(of: task) == nil else { return nil }
+        if let known = arrayChecker.chunk(of: task) { return known }
+        guard let chunk = machine.node?.ask({ $0.chunkID(of: task) }) else { return nil }
+        arrayChecker.identify(task, as: chunk)
+        return chunk
+    }
+
+    // MARK: Closes
+
+    /// Reads the closes that a node is the first to apply, before it can act on them.
+    func readCloses(from machine: Machine) {
+        guard arrays.share > 0, let node = machine.node,
+            node.lockAppliedIndex > arrayChecker.readIndex
+        else { return }
+        var fresh: [(close: CommittedClose, chunk: ChunkID?)] = []
+        for close in node.lockReplica.closes(after: arrayChecker.readIndex) {
+            guard let known = arrayChecker.close(of: close.task) else {
+                fresh.append((close, arrayChecker.closed(close)))
+                continue
+            }
+            if known != close.outcome {
+                checker.fail("the lock closed task \(close.task) a second time", at: now)
+            }
+        }
+        arrayChecker.readIndex = node.lockAppliedIndex
+        for (close, chunk) in fresh {
+            guard let job = job(owning: close.task) else { continue }
+            if let chunk {
+                checkClose(close, of: chunk, job)
+            } else if let ledger = arrayChecker.ledgers[job.id] {
+                checkClose(close.outcome, ofArray: job, ledger)
+            } else if isEndedByParents(job, close.outcome) {
+                checker.closed(job.id, as: close.outcome.kind.shownState)
+            }
+        }
+    }
+
+    /// A chunk's close is true, and lies in the window: so stopping costs `parallelMax` closes.
+    private func checkClose(_ close: CommittedClose, of chunk: ChunkID, _ job: Job) {
+        guard let ledger = arrayChecker.ledgers[job.id] else { return }
+        let outcome = close.outcome
+        if !ledger.isInWindow(chunk.number) {
+            checker.fail("the lock closed \(name(chunk)) beyond the array's window", at: now)
+        }
+        let status = TaskStatus(
+            id: close.task, state: outcome.kind.shownState, spec: job.spec, exit: outcome.exit,
+            attempt: 0, isCancelRequested: false, isUnconfirmed: false,
+            submitted: WallTime(milliseconds: 0), reason: outcome.reason)
+        let isStopped =
+            job.isCancelWished || ledger.hasTooManyFailures || hasCollectedParent(job)
+        // All chunks need the same trees, so one chunk's wait for them counts for the others.
+        checker.saw(
+            status, wasCancelWished: isStopped, lackedInputs: treeChecker.lackedInputs(job.id),
+            by: "the lock, as \(name(chunk))", at: now)
+        switch outcome.kind {
+        case .canceled: count(.chunkStopped)
+        case .lost: count(.chunkLost)
+        case .failed where outcome.storedOutputs.failedMembers != nil: count(.chunkPartlyFailed)
+        case .failed, .complete: break
+        }
+    }
+
+    /// An array ends as its chunks did, and only when none of them can run any more.
+    private func checkClose(_ outcome: TaskOutcome, ofArray job: Job, _ ledger: ArrayLedger) {
+        checker.closed(job.id, as: outcome.kind.shownState)
+        historyChecker.ended(job.id, at: now)
+        let subject = "the lock closed array \(job.id) as \(outcome.kind)"
+        if liveChunkCount(of: job.id) > 0 {
+            checker.fail("\(subject) while a chunk runs", at: now)
+        }
+        if !ledger.isSealed, unmetParent(of: job) == nil {
+            checker.fail("\(subject) while a stale node can start a chunk", at: now)
+        }
+        guard !isEndedByParents(job, outcome) else { return }
+        if let objection = ledger.objection(to: outcome.kind, isCancelDue: job.isCancelWished) {
+            checker.fail("\(subject), but \(objection)", at: now)
+        }
+        switch outcome.kind {
+        case .complete: count(.arrayComplete)
+        case .failed: count(ledger.isFinished ? .arrayFailed : .arrayStoppedByFailures)
+        case .canceled, .lost: count(job.isHuge ? .hugeArrayCanceled : .arrayCanceled)
+        }
+        if ledger.finishedChunks.last ?? 0 >= ResultPage.chunkCount {
+            count(.arrayWithSeveralPages)
+        }
+    }
+
+    // MARK: Containers
+
+    /// A chunk's container has the array's command and the chunk's members; an array has none.
+    func checkChunk(_ spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
+        guard spec.arrayRole != nil else { return }
+        guard let chunk = spec.chunk, let job = job(of: chunk.array),
+            let ledger = arrayChecker.ledgers[chunk.array],
+            arrayChecker.parts(of: chunk.array).id(ofChunk: chunk.number) == id.task
+        else { return checker.fail("\(machine.name) created \(id), which is no chunk", at: now) }
+        arrayChecker.identify(id.task, as: ChunkID(array: chunk.array, number: chunk.number))
+        if spec.command != job.spec.command || chunk.entries != ledger.spec.entries
+            || !chunk.indices.elementsEqual(ledger.indices(ofChunk: chunk.number))
+        {
+            checker.fail("\(machine.name) created \(id) with the wrong members", at: now)
+        }
+    }
+
+    /// A chunk starts only in the window of an array that has not ended.
+    func checkChunkStart(_ id: ContainerID, on machine: Machine) {
+        guard let chunk = arrayChecker.chunk(of: id.task),
+            let ledger = arrayChecker.ledgers[chunk.array]
+        else { return }
+        let subject = "\(name(chunk)) started on \(machine.name)"
+        count(.chunkStarted)
+        if !arrayChecker.didStart(id.task, of: chunk.array) { count(.chunkRestarted) }
+        if ledger.spec.entries != nil { count(.chunkWithEntries) }
+        let (liveCount, limit) = (liveChunkCount(of: chunk.array), ledger.spec.parallelMax)
+        if liveCount == limit { count(.parallelLimitReached) }
+        if arrayChecker.close(of: chunk.array) != nil {
+            checker.fail("\(subject) after the array had ended", at: now)
+        } else if liveCount > limit {
+            checker.fail("\(subject), so that \(liveCount) run; the limit is \(limit)", at: now)
+        } else if !ledger.isInWindow(chunk.number) {
+            checker.fail("\(subject) beyond the array's window", at: now)
+        }
+    }
+
+    private func liveChunkCount(of array: TaskID) -> Int {
+        arrayChecker.startedChunks(of: array).count(where: checker.isLive)
+    }
+
+    func name(_ chunk: ChunkID) -> String { "chunk \(chunk.number) of array \(chunk.array)" }
+}

@@ -1,0 +1,139 @@
+import Cluster
+import Model
+
+/// The promises about dependencies, judged by containers and the lock's closes.
+extension World {
+    /// Nothing starts before the closes of its parents are committed and meet their conditions.
+    func checkParents(of id: ContainerID, on machine: Machine) {
+        guard arrays.share > 0, let job = job(owning: id.task) else { return }
+        for dependency in job.spec.dependencies {
+            let end = arrayChecker.close(of: dependency.parent)?.kind
+            guard let end, World.isMet(dependency.condition, by: end) else {
+                return checker.fail(
+                    "\(id) started on \(machine.name), but its parent \(dependency.parent) "
+                        + (end.map { "is \($0)" } ?? "has no committed close"), at: now)
+            }
+            switch dependency.condition {
+            case .success: count(.startedAfterSuccess)
+            case .any: count(.startedAfterAny)
+            case .failure: count(.startedAfterFailure)
+            }
+            if arrayChecker.ledgers[dependency.parent] != nil { count(.startedAfterArray) }
+            if job.spec.array != nil { count(.dependentChunkStarted) }
+        }
+    }
+
+    /// A container gets exactly the outputs that the closes of its parents name.
+    func checkImports(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
+        guard arrays.share > 0, let job = job(owning: id.task) else { return }
+        let expected = imports(of: job)
+        guard spec.files?.imports.filter({ !$0.trees.isEmpty }) ?? [] == expected,
+            (spec.files != nil) == job.hasFiles
+        else {
+            return checker.fail(
+                "\(machine.name) created \(id) with other files than its parents' outputs", at: now)
+        }
+        for imported in expected {
+            if imported.trees.count > 1 { count(.arrayOutputsImported) }
+            if arrayChecker.ledgers[imported.parent] == nil { count(.taskOutputsImported) }
+        }
+    }
+
+    /// The outputs that a job takes from those of its parents that have left any.
+    func imports(of job: Job) -> [ImportedFiles] {
+        job.spec.dependencies.compactMap { dependency in
+            guard let path = dependency.upload else { return nil }
+            let own = arrayChecker.close(of: dependency.parent)?.storedOutputs.files
+            let trees =
+                arrayChecker.ledgers[dependency.parent]?.outputFiles ?? own.map { [$0.digest] }
+                ?? []
+            return trees.isEmpty
+                ? nil : ImportedFiles(parent: dependency.parent, trees: trees, path: path)
+        }
+    }
+
+    /// Whether a parent whose outputs a job takes could not store all of them.
+    func hasParentWithoutOutputs(_ job: Job) -> Bool {
+        job.spec.dependencies.contains { dependency in
+            let chunks = arrayChecker.ledgers[dependency.parent].map { Array($0.closes.values) }
+            let closes = chunks ?? [arrayChecker.close(of: dependency.parent)].compactMap { $0 }
+            return dependency.upload != nil && closes.contains { $0.storedOutputs.failure != nil }
+        }
+    }
+
+    // MARK: Ends
+
+    /// Whether a close has a true reason in the job's parents, and names it.
+    func isEndedByParents(_ job: Job, _ outcome: TaskOutcome) -> Bool {
+        let named = job.spec.dependencies.filter { outcome.reason.contains("\($0.parent)") }
+        switch outcome.kind {
+        case .canceled where named.contains(where: isUnmet): count(.dependentCanceled)
+        case .failed where named.contains { arrayChecker.isDropped($0.parent) }:
+            count(.dependentOrphaned)
+        default: return false
+        }
+        return true
+    }
+
+    /// A parent that keeps the job from ever starting, by its committed close or an ancestor's.
+    func unmetParent(of job: Job) -> TaskID? { job.spec.dependencies.first(where: isUnmet)?.parent }
+
+    /// Whether some node has collected one of the job's parents.
+    func hasCollectedParent(_ job: Job) -> Bool {
+        job.spec.dependencies.contains { arrayChecker.isDropped($0.parent) }
+    }
+
+    private func isUnmet(_ dependency: Dependency) -> Bool {
+        if let end = arrayChecker.close(of: dependency.parent)?.kind {
+            return !World.isMet(dependency.condition, by: end)
+        }
+        // A parent that can never start can never succeed.
+        return dependency.condition == .success
+            && job(of: dependency.parent).flatMap(unmetParent) != nil
+    }
+
+    /// The rule in the checker's own words, so that a mistake in the core's is noticed.
+    private static func isMet(_ condition: Dependency.Condition, by end: TaskOutcome.Kind) -> Bool {
+        switch (condition, end) {
+        case (.any, _), (.success, .complete), (.failure, .failed), (.failure, .lost): true
+        default: false
+        }
+    }
+
+    // MARK: Collection
+
+    /// The dependents of a task that a node knows, and whose closes it does not.
+    func openDependents(of parent: TaskID, on machine: Machine) -> [Job] {
+        clients.jobs.filter { job in
+            job.spec.dependencies.contains { $0.parent == parent }
+                && machine.node?.task(job.id) != nil && arrayChecker.close(of: job.id) == nil
+        }
+    }
+
+    /// The node that drops a task before any other knows no dependent that still needs it.
+    func checkDependents(ofDropped task: TaskID, by machine: Machine) {
+        guard arrays.share > 0, arrayChecker.close(of: task) != nil,
+            arrayChecker.isFirstDrop(of: task),
+            let dependent = openDependents(of: task, on: machine).first
+        else { return }
+        checker.fail(
+            "\(machine.name) collected task \(task), which task \(dependent.id) depends on", at: now
+        )
+    }
+
+    /// Whether a job cannot go on because of a parent that is gone, or that is excused itself.
+    func isExcusedByParent(_ job: Job) -> Bool {
+        guard !job.spec.dependencies.isEmpty else { return false }
+        let nodes = machines.filter { !absentees.contains($0.index) }.compactMap(\.node)
+        // Nodes refuse a new task whose parent they have collected.
+        if !job.isAcknowledged, hasCollectedParent(job),
+            nodes.allSatisfy({ $0.task(job.id) == nil })
+        {
+            return true
+        }
+        return job.spec.dependencies.contains { dependency in
+            self.job(of: dependency.parent).map(isExcused) == true
+                && !nodes.contains { $0.hasEnded(dependency.parent) }
+        }
+    }
+}

@@ -1,0 +1,148 @@
+import Cluster
+import Model
+import SimulationHarness
+import Testing
+
+/// Runs that consist of arrays and dependents: the checks see every path, and notice every broken rule.
+@Suite struct ArraySafetyTests {
+    /// A small run; its seed is one that does what the test looks for.
+    struct Run: Sendable {
+        /// The search goes on from there when traces have changed.
+        var seed: UInt64 = 1
+        var faults: [FaultKind] = []
+        var tasks = 40
+        var retention = 3_600
+        var hasLargeArray = false
+        var hasHugeArray = false
+
+        var scenarios: [Scenario] {
+            (seed..<seed + 50).map { seed in
+                var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: tasks)
+                scenario.faultKinds = faults
+                scenario.isSwarm = false
+                scenario.safetyPhase = .seconds(15)
+                scenario.retention = .seconds(retention)
+                scenario.arrayShare = 1
+                scenario.hasLargeArray = hasLargeArray
+                scenario.hasHugeArray = hasHugeArray
+                scenario.isBudgetTight = false
+                scenario.isRollingUpgrade = false
+                scenario.awaitsCleanup = false
+                return scenario
+            }
+        }
+    }
+
+    struct Broken: Sendable, CustomTestStringConvertible {
+        var mutation: Mutation
+        var run = Run()
+        var message: String
+        var testDescription: String { mutation.name }
+    }
+
+    private static let broken: [Broken] = []
+
+    @Test(arguments: broken)
+    func `a broken rule about arrays or dependencies is noticed within fifty seeds`(row: Broken) {
+        let isNoticed = row.run.scenarios.contains { scenario in
+            var scenario = scenario
+            scenario.mutation = row.mutation
+            return World.run(scenario).violation?.message.contains(row.message) == true
+        }
+        #expect(isNoticed)
+    }
+
+    struct Exercise: Sendable, CustomTestStringConvertible {
+        var testDescription: String
+        var run = Run()
+        var paths: Set<ArrayActivity>
+    }
+
+    private static let exercises = [
+        Exercise(
+            testDescription: "arrays end in every way", run: Run(tasks: 100, hasHugeArray: true),
+            paths: [
+                .arrayComplete, .arrayFailed, .arrayStoppedByFailures, .arrayCanceled,
+                .hugeArrayCanceled, .chunkStarted, .chunkWithEntries, .chunkPartlyFailed,
+                .chunkStopped, .parallelLimitReached, .collectedChunkRead, .canceledInBulk,
+            ]),
+        Exercise(
+            testDescription: "dependents start", run: Run(tasks: 100),
+            paths: [
+                .startedAfterSuccess, .startedAfterAny, .startedAfterFailure, .startedAfterArray,
+                .dependentChunkStarted, .taskOutputsImported, .arrayOutputsImported,
+                .dependentCanceled,
+            ]),
+        Exercise(
+            testDescription: "an array is large", run: Run(tasks: 1, hasLargeArray: true),
+            paths: [.arrayWithSeveralPages]),
+        Exercise(
+            testDescription: "nodes are lost", run: Run(faults: [.reboot, .partition]),
+            paths: [.chunkRestarted, .chunkLost, .refusedForUnknownParent]),
+        Exercise(
+            testDescription: "tasks are collected", run: Run(faults: [.partition], retention: 12),
+            paths: [.arrayCollected, .dependentOrphaned]),
+    ]
+
+    @Test(arguments: exercises)
+    func `arrays and dependents take each path, and the promises hold`(row: Exercise) {
+        var missing = row.paths
+        for scenario in row.run.scenarios where !missing.isEmpty {
+            let report = World.run(scenario)
+            #expect(report.violation == nil, "seed \(scenario.seed)")
+            missing.subtract(report.counts.arrays.keys)
+        }
+        #expect(missing.isEmpty)
+    }
+
+    @Test func `every counted path has a run that takes it`() {
+        #expect(Set(Self.exercises.flatMap(\.paths)) == Set(ArrayActivity.allCases))
+    }
+
+    @Test func `the default scenario has arrays and dependents, and an older level has none`() {
+        var scenario = Scenario(seed: 1, nodeCount: 3, taskCount: 60)
+        scenario.safetyPhase = .seconds(5)
+        let report = World.run(scenario)
+        #expect(report.arrayCount > 0 && report.dependentCount > 0)
+        scenario.features = .files
+        let older = World.run(scenario)
+        #expect(older.arrayCount + older.dependentCount == 0)
+    }
+
+    /// Seven members in chunks of two, two chunks at once; each row closes chunks from 0 on.
+    struct Closed: Sendable {
+        var chunks: [TaskOutcome.Kind?]
+        var isSealed: Bool
+        /// The ways in which the array may end without a cancel.
+        var ends: [TaskOutcome.Kind] = []
+        var failed = ""
+    }
+
+    @Test(arguments: [
+        Closed(
+            chunks: [.complete, .complete, .complete, .complete], isSealed: true, ends: [.complete]),
+        Closed(
+            chunks: [.complete, .failed, .complete, .lost], isSealed: true, ends: [.failed],
+            failed: "4,7"),
+        Closed(
+            chunks: [.lost, .failed, .canceled], isSealed: false, ends: [.failed], failed: "1-2,4"),
+        Closed(chunks: [.failed, .canceled, .canceled], isSealed: true, failed: "2"),
+        Closed(chunks: [nil, .canceled, .canceled], isSealed: false),
+    ])
+    func `the ledger judges an array by the closes of its chunks`(row: Closed) {
+        var spec = ArraySpec(indices: MemberIndices(1...7))
+        (spec.chunkSize, spec.parallelMax, spec.failuresMax) = (2, 2, 3)
+        var ledger = ArrayLedger(spec)
+        var outputs = AttemptOutputs()
+        outputs.failedMembers = MemberBitmap([1])
+        for case (let number, let kind?) in row.chunks.enumerated() {
+            ledger.closed(number, TaskOutcome(kind: kind, reason: outputs.attached(to: "")))
+        }
+        let ends = TaskOutcome.Kind.allCases.filter {
+            ledger.objection(to: $0, isCancelDue: false) == nil
+        }
+        #expect(ends == row.ends)
+        #expect(ledger.isSealed == row.isSealed)
+        #expect(ledger.failedIndices.description == row.failed)
+    }
+}
