@@ -65,7 +65,7 @@ import Testing
     ) -> Scenario {
         var scenario = Scenario(seed: seed, nodeCount: 5, taskCount: 200)
         scenario.faultKinds.removeAll(where: later.contains)
-        scenario.faultKinds.removeAll { $0 == .damage }
+        scenario.faultKinds.removeAll { $0 == .damage || $0 == .recover }
         scenario.hasBusyTasks = false
         scenario.features = .initial
         return scenario

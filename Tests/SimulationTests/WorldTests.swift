@@ -60,7 +60,7 @@ import Testing
         arguments: [
             [.crash], [.reboot], [.partition, .oneway, .clog], [.fulldisk, .crash],
             [.freeze, .pause, .drift], [.wipe, .crash], [.guardkill], [.guardfreeze, .crash],
-            [.upgrade], [.reordering, .reset], [.clone], [.clone, .partition],
+            [.upgrade], [.reordering, .reset], [.clone], [.clone, .partition], [.recover],
         ] as [[FaultKind]])
     func `each kind of fault happens and is survived`(kinds: [FaultKind]) {
         var missing = Set(kinds.filter { !$0.isSteady })

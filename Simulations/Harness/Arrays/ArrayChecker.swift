@@ -5,7 +5,7 @@ import Model
 /// Remembers the lock's closes, which chunk each task is, and what nodes owe their clients.
 struct ArrayChecker {
     /// The entries of the lock's log up to this one have been read.
-    var readIndex: UInt64 = 0
+    var lastRead = FencingToken(generation: 0, index: 0)
     /// Submissions that must be refused, because their node did not know a parent.
     var withUnknownParent: Set<RequestID> = []
     /// For each bulk cancel, the matching tasks that were open on its node when it arrived.
@@ -64,6 +64,9 @@ struct ArrayChecker {
 
     /// The committed close of a task, chunk or array.
     func close(of task: TaskID) -> TaskOutcome? { closes[task] }
+
+    /// Whether something holds for every task that the lock has closed.
+    func allClosed(satisfy test: (TaskID) -> Bool) -> Bool { closes.keys.allSatisfy(test) }
 
     /// The chunk that a task is known to be.
     func chunk(of task: TaskID) -> ChunkID? { chunks[task] }

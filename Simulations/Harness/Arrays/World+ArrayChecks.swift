@@ -18,13 +18,20 @@ extension World {
 
     // MARK: Closes
 
+    /// Whether the run needs to know what the lock has closed.
+    var readsCloses: Bool { arrays.share > 0 || faults.has(.recover) }
+
     /// Reads the closes that a node is the first to apply, before it can act on them.
     func readCloses(from machine: Machine) {
-        guard arrays.share > 0, let node = machine.node,
-            node.lockAppliedIndex > arrayChecker.readIndex
-        else { return }
+        guard readsCloses, let node = machine.node else { return }
+        let last = arrayChecker.lastRead
+        let applied = FencingToken(
+            generation: node.lockCommitted.generation, index: node.lockAppliedIndex)
+        guard applied > last else { return }
+        arrayChecker.lastRead = applied
+        let start = applied.generation == last.generation ? last.index : 0
         var fresh: [(close: CommittedClose, chunk: ChunkID?)] = []
-        for close in node.lockReplica.closes(after: arrayChecker.readIndex) {
+        for close in node.lockReplica.closes(after: start) {
             guard let known = arrayChecker.close(of: close.task) else {
                 fresh.append((close, arrayChecker.closed(close)))
                 continue
@@ -33,7 +40,6 @@ extension World {
                 checker.fail("the lock closed task \(close.task) a second time", at: now)
             }
         }
-        arrayChecker.readIndex = node.lockAppliedIndex
         for (close, chunk) in fresh {
             guard let job = job(owning: close.task) else { continue }
             if let chunk {

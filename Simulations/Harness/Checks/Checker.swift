@@ -16,7 +16,7 @@ package struct Checker: Sendable {
     /// Of those that were ended because their run time was up.
     private var timedOutCodes: [TaskID: Set<Int32>] = [:]
     private var outcomes: [TaskID: TaskState] = [:]
-    private var lockTables: [UInt64: (digest: UInt64, node: String)] = [:]
+    private var lockTables: [FencingToken: (digest: UInt64, node: String)] = [:]
     private var entries: [FencingToken: (term: UInt64, print: UInt64, node: String)] = [:]
     /// How many attempts of each task ran to their own end.
     package private(set) var completions: [TaskID: Int] = [:]
@@ -87,12 +87,13 @@ package struct Checker: Sendable {
 
     /// Voters that have applied the log up to the same index have the same table.
     package mutating func applied(
-        _ index: UInt64, _ digest: UInt64, by node: String, at time: Int64
+        _ index: UInt64, generation: UInt32 = 1, _ digest: UInt64, by node: String, at time: Int64
     ) {
-        if let known = lockTables[index], known.digest != digest {
+        let place = FencingToken(generation: generation, index: index)
+        if let known = lockTables[place], known.digest != digest {
             fail("the lock tables of \(node) and \(known.node) differ at index \(index)", at: time)
         }
-        lockTables[index] = (digest, node)
+        lockTables[place] = (digest, node)
     }
 
     /// What is committed once stands for ever: the same entry at the same index, on every voter and

@@ -117,6 +117,7 @@ extension World {
         var outputs = AttemptOutputs()
         guard !machine.disk.isFull else {
             if hasFiles { outputs.failure = "no space left on device" }
+            outputs.isLogUnstored = machine.logs.contains(id)
             return outputs
         }
         if let container = machine.runtime[id], case .ended(.exited(let exit)) = container.phase {

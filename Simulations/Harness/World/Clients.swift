@@ -17,6 +17,8 @@ enum ClientStep {
     case meddle(Int)
     /// Declares a node gone whose disk was lost; repeated, since its session must end first.
     case forget(NodeID)
+    /// Forces a new quorum; repeated until a node accepts.
+    case recoverLock
     /// Imports an image, unless that was done.
     case importImage(Int)
     /// Waits for the second copy of an image that a machine has named.
@@ -100,6 +102,7 @@ struct Clients {
         case nameImage(Int)
         case copyImage(Int)
         case evict
+        case recoverLock
         case leave
         case files(FileRequest)
     }
@@ -173,8 +176,10 @@ struct Clients {
         pending.removeValue(forKey: request)
     }
 
-    /// Whether a node was asked to leave, and has not answered.
-    var isAnybodyLeaving: Bool { pending.values.contains { $0.purpose == .leave } }
+    /// Whether a node was asked for this, and has not answered.
+    func isWaiting(for purpose: Purpose) -> Bool {
+        pending.values.contains { $0.purpose == purpose }
+    }
 
     /// The oldest request up to `last` that waits for its answer; joining takes as long as it takes.
     func unanswered(upTo last: RequestID) -> (request: RequestID, entry: Pending)? {

@@ -58,6 +58,8 @@ package enum FaultKind: String, Sendable, CaseIterable {
     case blackout
     /// Stored trees turn out to be damaged, and are removed.
     case damage
+    /// A majority of the voters lose their disks, and a person forces a new quorum.
+    case recover
 }
 
 extension FaultKind {

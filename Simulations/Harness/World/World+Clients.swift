@@ -35,6 +35,7 @@ extension World {
         case .cancelLabel(let label): cancel(label: label)
         case .meddle(let number): meddle(number)
         case .lookAtFiles(let number): lookAtFiles(of: number)
+        case .recoverLock: recoverLock()
         case .importImage(let number): importImage(number)
         case .copyImage(let number, let machine): copyImage(number, on: machines[machine])
         case .forget(let node):
@@ -122,6 +123,7 @@ extension World {
         case (.nameImage(let number), .accepted): imageNamed(number, by: machine)
         case (.copyImage(let number), .imageCopies(let copies)):
             checkCopies(ofImage: number, copies, by: machine, asked: entry.asked)
+        case (.recoverLock, .accepted): lockRecovered()
         case (.leave, .accepted): left(machine, asked: entry.asked)
         case (.token(let joiner), .token(let token, _)): join(joiner, with: token, by: machine)
         default: break

@@ -19,6 +19,8 @@ enum Relief {
     case replace(Int)
     /// A person upgrades a daemon that is still older.
     case upgrade(Int)
+    /// Voters that are to be lost have waited for the right moment.
+    case loseQuorum(looks: Int)
 }
 
 /// What goes wrong in the safety phase, and when it is over.
@@ -30,7 +32,7 @@ extension World {
             -faults.incidentInterval.seconds * scenario.absenceScale
             * logarithm(1 - random.incidents.fraction())
         queue.insert(.incident, at: max(calmUntil, now + max(1_000_000, Int64(pause * 1e9))))
-        guard calmUntil <= now else { return }
+        guard calmUntil <= now, !isQuorumLost else { return }
         let kinds = faults.kinds.filter { World.weights[$0] != nil }
         let total = kinds.reduce(0) { $0 + (World.weights[$1] ?? 0) }
         guard total > 0 else { return }
@@ -46,7 +48,7 @@ extension World {
         .clog: 3, .partition: 4, .oneway: 3, .reset: 3, .crash: 6, .reboot: 3, .freeze: 4,
         .pause: 2, .slowdisk: 2, .fulldisk: 1, .vanish: 1, .wipe: 1,
         .guardkill: 1, .guardfreeze: 2, .rollback: 3, .upgrade: 3, .clone: 3, .evict: 1,
-        .leave: 2, .blackout: 1, .damage: 2,
+        .leave: 2, .blackout: 1, .damage: 2, .recover: 2,
     ]
 
     private func happen(_ kind: FaultKind) {
@@ -75,6 +77,7 @@ extension World {
         case .leave: happens = leave(machine)
         case .blackout: happens = rebootAll()
         case .damage: happens = damageTrees(on: machine)
+        case .recover: return loseQuorum()
         case .loss, .duplication, .delay, .reordering, .drift, .skew, .slowruntime: break
         }
         if happens { counts.incidents[kind, default: 0] += 1 }
@@ -274,6 +277,8 @@ extension World {
             replace(place(index))
         case .upgrade(let index):
             finishUpgrade(of: place(index))
+        case .loseQuorum(let looks):
+            loseQuorum(looks: looks)
         case .calm:
             if isSafetyPhase, calmUntil <= now { network.conditions = faults.conditions }
         }

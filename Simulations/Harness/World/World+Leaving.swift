@@ -5,7 +5,7 @@ import Model
 extension World {
     /// Whether a node is leaving, or has left and is there yet: then no disk is lost or copied.
     var isAnybodyLeaving: Bool {
-        clients.isAnybodyLeaving || machines.contains { $0.hasLeft }
+        clients.isWaiting(for: .leave) || machines.contains { $0.hasLeft }
     }
 
     /// A machine's node is asked to leave, sometimes while it is cut off for longer than its lease.

@@ -86,7 +86,7 @@ extension World {
     /// Some machines without which there is a majority of machines, and of every set of voters that
     /// anybody believes in.
     private func drawAbsentees() -> Set<Int> {
-        guard faults.leavesMinority, machines.count > 2 else { return [] }
+        guard faults.leavesMinority, machines.count > 2, !isQuorumLost else { return [] }
         let sets = machines.flatMap(voterSets)
         let most = (machines.count - 1) / 2
         let wanted = 1 + random.incidents.index(below: most)

@@ -60,7 +60,7 @@ extension World {
         // The members that failed are among a chunk's outputs.
         if job.leavesTrees || isChunk { checkFiles(of: status, job, by: machine) }
         guard hasEnded else { return }
-        if arrays.share > 0, arrayChecker.close(of: task)?.kind.shownState != status.state {
+        if readsCloses, arrayChecker.close(of: task)?.kind.shownState != status.state {
             checker.fail(
                 "task \(task) is \(status.state) on \(machine.name), but not in the lock", at: now)
         }
@@ -145,6 +145,7 @@ extension World {
         machine.lockIndexSeen = index
         guard index % World.lockCheckInterval == 0 else { return }
         checker.applied(
-            index, Digest.of(node.lockState.bytes), by: machine.name, at: now)
+            index, generation: committed.generation, Digest.of(node.lockState.bytes),
+            by: machine.name, at: now)
     }
 }

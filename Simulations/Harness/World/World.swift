@@ -93,6 +93,8 @@ package final class World {
     var auditStart: Int64?
     /// Nothing goes wrong before then.
     var calmUntil: Int64 = 0
+    /// Whether the lock waits for a person to force a new quorum; nothing else goes wrong meanwhile.
+    var isQuorumLost = false
     /// Who stays away in the first part of the liveness phase.
     var absentees: Set<Int> = []
     /// The nodes that were shut out for good.
