@@ -26,11 +26,11 @@ func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(name: name, dependencies: dependencies, swiftSettings: settings)
 }
 
-/// The test targets that are optimised: `Scripts/soak` spends its time in their own code.
+/// The test targets that simulate whole clusters in their own code.
 ///
 /// Optimising any other would take longer than it saves when its tests run. So would LLVM's passes for
 /// these: most of the gain comes from specialising generics.
-let optimisedTests: Set = ["RaftTests"]
+let optimisedTests: Set = ["RaftTests", "ClusterTests"]
 
 /// The virtual cluster of a test target, in a module of its own so that it is optimised.
 func harness(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
