@@ -25,9 +25,9 @@ extension World {
     func readCloses(from machine: Machine) {
         guard readsCloses, let node = machine.node else { return }
         let last = arrayChecker.lastRead
-        let applied = FencingToken(
-            generation: node.lockCommitted.generation, index: node.lockAppliedIndex)
-        guard applied > last else { return }
+        let committed = node.lockCommitted
+        let applied = FencingToken(generation: committed.generation, index: node.lockAppliedIndex)
+        guard applied > last, !machine.hasFormerLog(committed) else { return }
         arrayChecker.lastRead = applied
         let start = applied.generation == last.generation ? last.index : 0
         var fresh: [(close: CommittedClose, chunk: ChunkID?)] = []

@@ -52,7 +52,10 @@ extension World {
 
     private func submit(_ number: Int) {
         let job = clients.jobs[number]
-        guard !job.isAcknowledged else { return }
+        // A dependent that is still refused once all has settled has lost a parent; its client gives up.
+        guard !job.isAcknowledged, auditStart == nil || job.spec.dependencies.isEmpty else {
+            return
+        }
         if checker.isCollected(job.id) {
             // Its node was away for longer than ended tasks are kept: a repetition is another task.
             return clients.jobs[number].isAcknowledged = true

@@ -129,6 +129,7 @@ extension World {
     func checkLock(of machine: Machine) {
         guard !isStudy, let node = machine.node else { return }
         let committed = node.lockCommitted
+        guard !machine.hasFormerLog(committed) else { return }
         if committed != machine.committedSeen {
             let isSameLog = committed.generation == machine.committedSeen.generation
             let seen = isSameLog ? machine.committedSeen.index : 0

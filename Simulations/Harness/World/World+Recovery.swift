@@ -65,3 +65,11 @@ extension World {
         queue.insert(.relief(.calm), at: calmUntil)
     }
 }
+
+extension Machine {
+    /// Whether its node has entered a generation that it forces, but not yet begun that one's log.
+    func hasFormerLog(_ committed: FencingToken) -> Bool {
+        committed.generation != committedSeen.generation && committedSeen.index > 1
+            && committed.index >= committedSeen.index
+    }
+}
