@@ -158,6 +158,7 @@ package struct Node: Sendable {
             gossip(.wallClock(time), at: now, emit: emit)
         case .pressure(let pressure):
             scheduler.pressureReported(pressure)
+            if arrays.sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
             sendFutureMessages(at: now, emit: emit)
         case .containersMeasured(let uses):
             guard !configuration.mutation.isOn(.ignoresMeasuredUse) else { break }

@@ -35,6 +35,7 @@ struct TaskArrays: Sendable {
     private var timers = TimerHeap<TaskID>()
     private var deadlines: [TaskID: Instant] = [:]
     private var lastStep: Instant
+    var sweep = CollectionSweep()
 
     /// Reads the arrays of a restored table.
     init(node: NodeID, _ configuration: NodeConfiguration, _ table: TableReplica, at now: Instant) {

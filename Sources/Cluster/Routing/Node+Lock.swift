@@ -124,8 +124,8 @@ extension Node {
     /// Tells the lock which of its ended tasks the table has collected.
     ///
     /// A task keeps its entry if no leader noticed the collection. So a new leader asks, and so does
-    /// one that was told of more than it can remember.
-    private mutating func reportCollected(at now: Instant, emit: (NodeEffect) -> Void) {
+    /// one that was told of more than it can remember, or whose `CollectionSweep` is due.
+    mutating func reportCollected(at now: Instant, emit: (NodeEffect) -> Void) {
         let births = lock.endedBirths.filter { table.collected.contains($0.dot) }
         if !births.isEmpty { lock(.collected(births), at: now, emit: emit) }
     }
