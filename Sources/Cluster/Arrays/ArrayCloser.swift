@@ -99,6 +99,14 @@ struct ArrayCloser: Sendable {
         return false
     }
 
+    /// Whether the cause of a stop would have arrived, unless it was lost with the node that knew it.
+    func hasWaitedForCause(_ context: ArrayContext, into step: inout ArrayStep) -> Bool {
+        if progressed + Self.resultsWait <= context.now { return true }
+        // No event of the array tells that a parent was collected.
+        step.wake(at: context.now + Self.backupDelay)
+        return false
+    }
+
     /// Gives up chunks that were collected by nodes which were then lost with their results.
     ///
     /// Repair brings the summary right after the collected births, so this needs a long wait, all

@@ -122,7 +122,9 @@ struct TrackedArray: Sendable {
         if isOver {
             let hasAll = closer.hasAllResults(progress, context, into: &step)
             if hasAll, !hasAllResults { (hasAllResults, isChanged) = (true, true) }
-            if hasAll, outcome == nil { closer.close(as: finalOutcome, context, into: &step) }
+            if hasAll, outcome == nil, findCause(context, table, into: &step) {
+                closer.close(as: finalOutcome, context, into: &step)
+            }
         } else {
             closer.giveUpCollected(
                 progress, isCollected: { table.isCollected(ChunkID(array: id, number: $0)) },
@@ -220,6 +222,21 @@ struct TrackedArray: Sendable {
         if lost > 0 { reason += " (\(lost) lost)" }
         if !isWhole { reason += "; stopped at --max-failures \(spec.failuresMax)" }
         return TaskOutcome(kind: .failed, exit: ExitStatus(code: 1), reason: reason)
+    }
+
+    /// Looks for the cause of a stop that only stopped chunks have shown; returns whether to close.
+    ///
+    /// Another node may have found a parent collected whose end this one had seen. The array then
+    /// fails, and must not pass for canceled because that news is still on its way.
+    private mutating func findCause(
+        _ context: ArrayContext, _ table: TableReplica, into step: inout ArrayStep
+    ) -> Bool {
+        guard progress.hasStoppedChunks, !isCanceled, !hasTooManyFailures, orphanedOutcome == nil,
+            let dependencies = table.record(names.array)?.spec.dependencies, !dependencies.isEmpty
+        else { return true }
+        let collected = dependencies.first { $0.birth.map { table.isCollected($0) } ?? false }
+        orphanedOutcome = collected.map { TaskOutcome(collectedParent: $0.parent) }
+        return collected != nil || closer.hasWaitedForCause(context, into: &step)
     }
 
     private mutating func madeProgress(at now: Instant) {
