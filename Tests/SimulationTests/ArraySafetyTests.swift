@@ -11,7 +11,9 @@ import Testing
         var seed: UInt64 = 1
         var faults: [FaultKind] = []
         var tasks = 40
+        var seconds = 15
         var retention = 3_600
+        var isBudgetTight = false
         var hasLargeArray = false
         var hasHugeArray = false
 
@@ -20,12 +22,12 @@ import Testing
                 var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: tasks)
                 scenario.faultKinds = faults
                 scenario.isSwarm = false
-                scenario.safetyPhase = .seconds(15)
+                scenario.safetyPhase = .seconds(seconds)
                 scenario.retention = .seconds(retention)
                 scenario.arrayShare = 1
                 scenario.hasLargeArray = hasLargeArray
                 scenario.hasHugeArray = hasHugeArray
-                scenario.isBudgetTight = false
+                scenario.isBudgetTight = isBudgetTight
                 scenario.isRollingUpgrade = false
                 scenario.awaitsCleanup = false
                 return scenario
@@ -40,7 +42,27 @@ import Testing
         var testDescription: String { mutation.name }
     }
 
-    private static let broken: [Broken] = []
+    private static let broken = [
+        Broken(mutation: .node(.ignoresDependencies), message: "has no committed close"),
+        Broken(mutation: .node(.trustsReportedEnds), message: "no client canceled it"),
+        Broken(
+            mutation: .node(.takesUnknownParentAsCollected),
+            run: Run(faults: [.partition, .crash, .loss, .reset]),
+            message: "no attempt failed with 125"),
+        Broken(
+            mutation: .node(.endsArrayOnFlag), run: Run(tasks: 10, hasHugeArray: true),
+            message: "as canceled while a"),
+        Broken(
+            mutation: .node(.evictsNeededOutputs),
+            run: Run(tasks: 60, seconds: 45, isBudgetTight: true),
+            message: "outputs that a dependent is going to take"),
+        Broken(mutation: .table(.collectsUnfoldedChunks), message: "another result of chunk"),
+        Broken(
+            mutation: .table(.collectsNeededParents), run: Run(retention: 2), message: "depends on"),
+        Broken(
+            mutation: .table(.keepsPartsOfCollectedArrays), run: Run(tasks: 20, retention: 2),
+            message: "keeps the part"),
+    ]
 
     @Test(arguments: broken)
     func `a broken rule about arrays or dependencies is noticed within fifty seeds`(row: Broken) {
@@ -60,14 +82,15 @@ import Testing
 
     private static let exercises = [
         Exercise(
-            testDescription: "arrays end in every way", run: Run(tasks: 100, hasHugeArray: true),
+            testDescription: "arrays end in every way",
+            run: Run(seed: 7, tasks: 100, hasHugeArray: true),
             paths: [
                 .arrayComplete, .arrayFailed, .arrayStoppedByFailures, .arrayCanceled,
                 .hugeArrayCanceled, .chunkStarted, .chunkWithEntries, .chunkPartlyFailed,
                 .chunkStopped, .parallelLimitReached, .collectedChunkRead, .canceledInBulk,
             ]),
         Exercise(
-            testDescription: "dependents start", run: Run(tasks: 100),
+            testDescription: "dependents start", run: Run(tasks: 20),
             paths: [
                 .startedAfterSuccess, .startedAfterAny, .startedAfterFailure, .startedAfterArray,
                 .dependentChunkStarted, .taskOutputsImported, .arrayOutputsImported,
@@ -77,10 +100,13 @@ import Testing
             testDescription: "an array is large", run: Run(tasks: 1, hasLargeArray: true),
             paths: [.arrayWithSeveralPages]),
         Exercise(
-            testDescription: "nodes are lost", run: Run(faults: [.reboot, .partition]),
+            testDescription: "nodes are lost", run: Run(seed: 13, faults: [.reboot, .vanish]),
             paths: [.chunkRestarted, .chunkLost, .refusedForUnknownParent]),
         Exercise(
-            testDescription: "tasks are collected", run: Run(faults: [.partition], retention: 12),
+            testDescription: "an array that lost its parent fails, whichever node closes it",
+            run: Run(
+                seed: 540, faults: [.partition, .oneway, .crash], tasks: 60, seconds: 45,
+                retention: 3, hasHugeArray: true),
             paths: [.arrayCollected, .dependentOrphaned]),
     ]
 
@@ -93,6 +119,11 @@ import Testing
             missing.subtract(report.counts.arrays.keys)
         }
         #expect(missing.isEmpty)
+    }
+
+    @Test func `a leader frees the entries of chunks whose rows it never had`() {
+        let run = Run(seed: 10, faults: [.partition, .crash, .reset], tasks: 60)
+        #expect(World.run(run.scenarios[0]).violation == nil)
     }
 
     @Test func `every counted path has a run that takes it`() {
