@@ -126,6 +126,10 @@ import Testing
         #expect(World.run(run.scenarios[0]).violation == nil)
     }
 
+    @Test func `a container waits for a tree that was damaged while another one was fetched`() {
+        #expect(World.run(Scenario(seed: 24, nodeCount: 5, taskCount: 200)).violation == nil)
+    }
+
     @Test func `every counted path has a run that takes it`() {
         #expect(Set(Self.exercises.flatMap(\.paths)) == Set(ArrayActivity.allCases))
     }

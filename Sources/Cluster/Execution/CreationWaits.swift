@@ -3,6 +3,8 @@ import Model
 /// The containers that can't be created until their image and all their input trees are on this node.
 struct CreationWaits: Sendable {
     private struct Wait: Sendable {
+        /// All trees that the container needs.
+        let trees: [BlobDigest]
         /// What was asked for and has not arrived.
         var lacking: [BlobRoot] = []
         /// The trees that have not been asked for yet.
@@ -17,7 +19,8 @@ struct CreationWaits: Sendable {
 
     /// Starts a container's wait; returns the first requests, or none when it lacks nothing.
     mutating func add(_ id: ContainerID, for spec: TaskSpec, _ stored: TreeRetention) -> [Action] {
-        var wait = Wait(unasked: spec.inputTrees[...])
+        let trees = spec.inputTrees
+        var wait = Wait(trees: trees, unasked: trees[...])
         var requests: [Action] = []
         if let image = spec.rootfs.imageDigest {
             waiting[.image(image), default: []].insert(id)
@@ -47,6 +50,11 @@ struct CreationWaits: Sendable {
             guard var wait = waits.removeValue(forKey: id) else { continue }
             wait.lacking.removeAll { $0 == root }
             requests += ask(id, wait, stored)
+            if waits[id] == nil {
+                // A tree that was here may have turned out to be damaged while the others came.
+                let again = Wait(trees: wait.trees, unasked: wait.trees[...])
+                requests += ask(id, again, stored)
+            }
             if waits[id] == nil { ready.append(id) }
         }
         return (ready, requests)
