@@ -47,6 +47,11 @@ package struct ArrayLedger: Sendable {
     /// How many members have failed or were lost.
     package var failureCount: Int { (endedCounts[.failed] ?? 0) + (endedCounts[.lost] ?? 0) }
 
+    /// How many members the failed chunks have, with those that succeeded.
+    package var failedChunkMemberCount: Int {
+        finished.reduce(0) { $0 + (closes[$1]?.kind == .failed ? size(ofChunk: $1) : 0) }
+    }
+
     /// Whether enough members have failed to stop the array.
     package var hasTooManyFailures: Bool { failureCount >= spec.failuresMax }
 
@@ -91,9 +96,13 @@ package struct ArrayLedger: Sendable {
         return firstOpen.map { !isInWindow($0) } ?? true
     }
 
+    private func size(ofChunk number: Int) -> Int {
+        min(spec.chunkSize, spec.indices.count - number * spec.chunkSize)
+    }
+
     private func states(ofChunk number: Int) -> [TaskState] {
         guard let outcome = closes[number] else { return [] }
-        let size = min(spec.chunkSize, spec.indices.count - number * spec.chunkSize)
+        let size = size(ofChunk: number)
         guard outcome.kind == .failed, let failed = outcome.storedOutputs.failedMembers else {
             return Array(repeating: outcome.kind.shownState, count: size)
         }

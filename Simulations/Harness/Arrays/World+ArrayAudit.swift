@@ -43,13 +43,16 @@ extension World {
     // MARK: Views
 
     /// A node's counts add up, and no member has ended by them that has not.
+    ///
+    /// Until a failed chunk's result has arrived, the node counts all its members as failed.
     private func progressProblem(
         _ array: TaskID, _ ledger: ArrayLedger, _ node: RunningNode
     ) -> String? {
         guard let counts = node.task(array)?.array?.counts else { return nil }
         let isTrue =
             counts.values.reduce(0, +) == ledger.spec.indices.count
-            && [TaskState.complete, .failed, .lost].allSatisfy {
+            && counts[.failed] ?? 0 <= ledger.failedChunkMemberCount
+            && [TaskState.complete, .lost].allSatisfy {
                 counts[$0] ?? 0 <= ledger.endedCounts[$0] ?? 0
             }
         return isTrue
