@@ -125,14 +125,20 @@ static int overlay(struct users known, bool has_user_attributes, char **paths) {
         if (!act_as(known.root)) return fail("switch to the namespace's root user for", target);
     }
     char options[16384];
-    int length = snprintf(options, sizeof options, "lowerdir=%s,upperdir=%s,workdir=%s%s", lower, upper,
-                          work, has_user_attributes ? ",userxattr" : "");
+    // The layer goes with its task. Unless it is volatile, unmounting it syncs the whole file system below.
+    int length = snprintf(options, sizeof options, "lowerdir=%s,upperdir=%s,workdir=%s%s,volatile", lower,
+                          upper, work, has_user_attributes ? ",userxattr" : "");
     if (length < 0 || (size_t)length >= sizeof options) {
         errno = ENAMETOOLONG;
         return fail("mount an overlay at", target);
     }
-    if (mount("overlay", target, "overlay", 0, options) != 0)
-        return fail("mount an overlay at", target);
+    int status = mount("overlay", target, "overlay", 0, options);
+    if (status != 0 && errno == EINVAL) {
+        // Linux before 5.10 does not know the last option.
+        *strrchr(options, ',') = 0;
+        status = mount("overlay", target, "overlay", 0, options);
+    }
+    if (status != 0) return fail("mount an overlay at", target);
     if (users >= 0 && !act_as(0)) return fail("switch back to root after mounting", target);
     return 0;
 }
