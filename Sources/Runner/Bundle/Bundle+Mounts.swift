@@ -5,7 +5,7 @@ extension BundleWriter {
     /// The default size of `/dev/shm`.
     private static let shmSizeBytes: UInt64 = 64 << 20
 
-    func mounts(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [[String: Any]] {
+    func mounts(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [OCIConfiguration.Mount] {
         let spec = plan.spec
         var mounts = kernelMounts(spec)
         mounts += plan.hostBinds.map {
@@ -16,7 +16,7 @@ extension BundleWriter {
             mounts.append(mount(TaskFiles.directory, "bind", paths.workPin, options))
         }
         for target in ContainerPlan.tmpfs(of: spec) {
-            mounts.removeAll { $0["destination"] as? String == target.target }
+            mounts.removeAll { $0.destination == target.target }
             let size = target.sizeBytes.map { ["size=\($0)"] } ?? []
             mounts.append(
                 mount(target.target, "tmpfs", "tmpfs", ["nosuid", "nodev", "mode=1777"] + size))
@@ -35,7 +35,7 @@ extension BundleWriter {
         return mounts
     }
 
-    private func kernelMounts(_ spec: TaskSpec) -> [[String: Any]] {
+    private func kernelMounts(_ spec: TaskSpec) -> [OCIConfiguration.Mount] {
         let shmSize = spec.options.shmSizeBytes ?? BundleWriter.shmSizeBytes
         return [
             mount("/proc", "proc", "proc", ["nosuid", "noexec", "nodev"]),
@@ -52,12 +52,12 @@ extension BundleWriter {
     }
 
     /// The task's own cgroup, from which Java, Go, .NET and others learn their limits.
-    private var cgroupMount: [String: Any] {
+    private var cgroupMount: OCIConfiguration.Mount {
         mount(Cgroups.root, "cgroup", "cgroup", ["nosuid", "noexec", "nodev", "relatime", "ro"])
     }
 
     /// Who is not root may not mount the kernel's view of a network that is not his own.
-    private func systemMount(_ spec: TaskSpec) -> [String: Any] {
+    private func systemMount(_ spec: TaskSpec) -> OCIConfiguration.Mount {
         let options = ["nosuid", "noexec", "nodev"]
         return spec.options.network == .host && configuration.rootlessUser != nil
             ? mount("/sys", "bind", "/sys", ["rbind", "rro"] + options)
@@ -66,8 +66,8 @@ extension BundleWriter {
 
     private func mount(
         _ target: String, _ type: String, _ source: String, _ options: [String]
-    ) -> [String: Any] {
-        ["destination": target, "type": type, "source": source, "options": options]
+    ) -> OCIConfiguration.Mount {
+        .init(destination: target, type: type, source: source, options: options)
     }
 
     /// What is mounted below a directory must be read-only too; crun takes that for directories only.

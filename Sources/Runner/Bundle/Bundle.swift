@@ -76,8 +76,9 @@ struct BundleWriter {
         _ plan: ContainerPlan, in sandbox: Sandbox, to paths: ContainerPaths
     ) throws(ContainerFailure) {
         do {
-            let object = document(plan, paths, sandbox)
-            let data = try JSONSerialization.data(withJSONObject: object)
+            let encoder = JSONEncoder()
+            encoder.outputFormatting = .withoutEscapingSlashes
+            let data = try encoder.encode(document(plan, paths, sandbox))
             try Files.write(Array(data), to: "\(paths.bundle)/config.json")
         } catch {
             throw ContainerFailure(code: 125, message: "\(error)")
@@ -88,41 +89,43 @@ struct BundleWriter {
 
     private func document(
         _ plan: ContainerPlan, _ paths: ContainerPaths, _ sandbox: Sandbox
-    ) -> [String: Any] {
+    ) -> OCIConfiguration {
         let spec = plan.spec
         let rights = seccomp.rights(for: Capabilities.effective(spec.options))
-        var linux: [String: Any] = [
-            "namespaces": namespaces(spec, sandbox),
+        var linux = OCIConfiguration.Linux(
+            namespaces: namespaces(spec, sandbox),
             // What is mounted on the host later is not the task's: runc would show it below volumes.
-            "rootfsPropagation": "rprivate",
-            "maskedPaths": [
+            rootfsPropagation: "rprivate",
+            maskedPaths: [
                 "/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/latency_stats",
                 "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug", "/proc/scsi",
                 "/sys/firmware", "/sys/fs/selinux", "/sys/dev/block",
                 "/sys/devices/virtual/powercap",
             ],
-            "readonlyPaths": [
+            readonlyPaths: [
                 "/proc/asound", "/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys",
                 "/proc/sysrq-trigger",
             ],
-            "seccomp": rights.object,
-        ]
+            seccomp: rights.rules)
         // Without a group there is nothing that could hold a limit, and runtimes say nothing of it.
         if cgroups.isUsable {
-            linux["cgroupsPath"] =
+            linux.cgroupsPath =
                 spec.unnamedLimits.contains(.memory) ? paths.sharedGroup : paths.ownGroup
-            linux["resources"] = resources(spec)
+            linux.resources = resources(spec)
         }
-        return [
-            "ociVersion": "1.0.2", "hostname": plan.hostname,
-            "root": ["path": paths.rootfs, "readonly": spec.options.isRootReadOnly],
-            "process": process(plan, paths.id), "mounts": mounts(plan, paths),
-            "linux": linux.merging(userMappings(spec, sandbox)) { $1 },
-            "annotations": rights.compiled.map { [SeccompFilter.annotation: $0] } ?? [:],
-        ]
+        // runc 1.1 joins no user namespace without being told what is mapped in it.
+        if spec.options.hasUserNamespace, configuration.isRunc {
+            linux.uidMappings = mappings("uid_map", of: sandbox)
+            linux.gidMappings = mappings("gid_map", of: sandbox)
+        }
+        return OCIConfiguration(
+            hostname: plan.hostname,
+            root: .init(path: paths.rootfs, readonly: spec.options.isRootReadOnly),
+            process: process(plan, paths.id), mounts: mounts(plan, paths), linux: linux,
+            annotations: rights.compiled.map { [SeccompFilter.annotation: $0] } ?? [:])
     }
 
-    private func process(_ plan: ContainerPlan, _ id: ContainerID) -> [String: Any] {
+    private func process(_ plan: ContainerPlan, _ id: ContainerID) -> OCIConfiguration.Process {
         let (spec, user) = (plan.spec, plan.account.user)
         let bounding = Capabilities.effective(spec.options)
         // As with podman: who is not root has the capabilities that were asked for by name alone.
@@ -137,27 +140,23 @@ struct BundleWriter {
             capabilities["inheritable"] = own.sorted()
             capabilities["ambient"] = own.sorted()
         }
-        var description: [String: Any] = [
-            "terminal": spec.options.terminal != nil,
-            "user": [
-                "uid": Int(user.user), "gid": Int(user.group),
-                "additionalGids": user.otherGroups.map(Int.init),
-            ] as [String: Any],
-            "cwd": spec.workingDirectory ?? "/", "args": spec.command,
-            "env": environment(spec, id, home: user.home), "noNewPrivileges": true,
-            "capabilities": capabilities, "rlimits": rlimits(spec),
-        ]
+        var description = OCIConfiguration.Process(
+            terminal: spec.options.terminal != nil,
+            user: .init(uid: user.user, gid: user.group, additionalGids: user.otherGroups),
+            cwd: spec.workingDirectory ?? "/", args: spec.command,
+            env: environment(spec, id, home: user.home), capabilities: capabilities,
+            rlimits: rlimits(spec))
         if spec.unnamedLimits.contains(.memory) {
             let lead = spec.chunk?.hasSeveralMembers == true ? BundleWriter.memberOOMScoreLead : 0
-            description["oomScoreAdj"] = BundleWriter.unreservedOOMScore - lead
+            description.oomScoreAdj = BundleWriter.unreservedOOMScore - lead
         }
         if let size = spec.options.terminal {
-            description["consoleSize"] = ["height": Int(size.rows), "width": Int(size.columns)]
+            description.consoleSize = ["height": Int(size.rows), "width": Int(size.columns)]
         }
         return description
     }
 
-    private func rlimits(_ spec: TaskSpec) -> [[String: Any]] {
+    private func rlimits(_ spec: TaskSpec) -> [OCIConfiguration.Rlimit] {
         // Not the daemon's own number of files, which is as high as it goes.
         var limits = [
             Ulimit(kind: .core, soft: 0, hard: 0),
@@ -168,7 +167,7 @@ struct BundleWriter {
             limits.append(limit)
         }
         return limits.map {
-            ["type": "RLIMIT_\($0.kind.name.uppercased())", "hard": $0.hard, "soft": $0.soft]
+            .init(type: "RLIMIT_\($0.kind.name.uppercased())", hard: $0.hard, soft: $0.soft)
         }
     }
 
@@ -194,44 +193,41 @@ struct BundleWriter {
         return settings
     }
 
-    private func namespaces(_ spec: TaskSpec, _ sandbox: Sandbox) -> [[String: String]] {
+    private func namespaces(_ spec: TaskSpec, _ sandbox: Sandbox) -> [OCIConfiguration.Namespace] {
         let kinds =
             ["ipc", "uts", "mount"] + (spec.options.network == .host ? [] : ["network"])
             + (cgroups.isUnified ? ["cgroup"] : [])
-        let users = spec.options.hasUserNamespace
-        return kinds.map { ["type": $0] } + [["type": "pid", "path": sandbox.path]]
-            + (users ? [["type": "user", "path": sandbox.usersPath]] : [])
+        var namespaces = kinds.map { OCIConfiguration.Namespace(type: $0) }
+        namespaces.append(.init(type: "pid", path: sandbox.path))
+        if spec.options.hasUserNamespace {
+            namespaces.append(.init(type: "user", path: sandbox.usersPath))
+        }
+        return namespaces
     }
 
-    /// runc 1.1 joins no user namespace without being told what is mapped in it.
-    private func userMappings(_ spec: TaskSpec, _ sandbox: Sandbox) -> [String: Any] {
-        guard spec.options.hasUserNamespace, configuration.isRunc else { return [:] }
-        return ["uidMappings": "uid_map", "gidMappings": "gid_map"].mapValues { name in
-            let lines = (Files.text("/proc/\(sandbox.process)/\(name)") ?? "").split(
-                separator: "\n")
-            return lines.map { line in
-                let numbers = line.split(separator: " ").compactMap { UInt32($0) }
-                return Dictionary(
-                    uniqueKeysWithValues: zip(["containerID", "hostID", "size"], numbers))
-            }
+    private func mappings(_ file: String, of sandbox: Sandbox) -> [[String: UInt32]] {
+        let lines = (Files.text("/proc/\(sandbox.process)/\(file)") ?? "").split(separator: "\n")
+        return lines.map { line in
+            let numbers = line.split(separator: " ").compactMap { UInt32($0) }
+            return Dictionary(
+                uniqueKeysWithValues: zip(["containerID", "hostID", "size"], numbers))
         }
     }
 
-    private func resources(_ spec: TaskSpec) -> [String: Any] {
+    private func resources(_ spec: TaskSpec) -> OCIConfiguration.Resources {
         var cpu = ["shares": max(2, Int(spec.resources.cpuMillis) * 1_024 / 1_000)]
         if !spec.unnamedLimits.contains(.cpu) {
             let period = Int(Cgroups.period)
             cpu["quota"] = BundleWriter.quota(of: spec.resources, period: period)
             cpu["period"] = period
         }
-        var resources: [String: Any] = [
-            "devices": [["allow": false, "access": "rwm"]], "cpu": cpu,
-            "pids": ["limit": Int(spec.pidsLimit)],
-        ]
+        var resources = OCIConfiguration.Resources(
+            devices: [.init(allow: false, access: "rwm")], cpu: cpu,
+            pids: ["limit": Int(spec.pidsLimit)])
         if !spec.unnamedLimits.contains(.memory) {
             var memory = ["limit": spec.resources.memoryBytes]
             if cgroups.countsSwap { memory["swap"] = spec.resources.memoryBytes }
-            resources["memory"] = memory
+            resources.memory = memory
         }
         return resources
     }

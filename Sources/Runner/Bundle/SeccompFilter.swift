@@ -23,19 +23,18 @@ struct SeccompFilter {
     /// System calls that the library does not know are left out, as runtimes do.
     ///
     /// - Returns: `nil` when a rule can't be expressed; the runtime has to say what it makes of it.
-    init?(_ object: [String: Any]) {
-        let errno = object["defaultErrnoRet"] as? Int
-        guard let action = SeccompFilter.action(object["defaultAction"], errno: errno),
+    init?(_ rules: OCIConfiguration.Seccomp) {
+        guard let action = SeccompFilter.action(rules.defaultAction, errno: rules.defaultErrnoRet),
             let context = seccomp_init(action)
         else { return nil }
         defer { seccomp_release(context) }
-        for name in object["architectures"] as? [String] ?? [] {
+        for name in rules.architectures {
             let token = seccomp_arch_resolve_name(name.dropFirst("SCMP_ARCH_".count).lowercased())
             guard token != 0, [0, -EEXIST].contains(seccomp_arch_add(context, token)) else {
                 return nil
             }
         }
-        for rule in object["syscalls"] as? [[String: Any]] ?? [] {
+        for rule in rules.syscalls {
             guard SeccompFilter.add(rule, to: context) else { return nil }
         }
         guard let file = tmpfile() else { return nil }
@@ -48,11 +47,13 @@ struct SeccompFilter {
         program = bytes
     }
 
-    private static func add(_ rule: [String: Any], to context: scmp_filter_ctx) -> Bool {
-        guard let action = action(rule["action"], errno: rule["errnoRet"] as? Int),
-            let conditions = conditions(rule["args"] as? [[String: Any]] ?? [])
+    private static func add(_ rule: OCIConfiguration.SystemCallRule, to context: scmp_filter_ctx)
+        -> Bool
+    {
+        guard let action = action(rule.action, errno: rule.errnoRet),
+            let conditions = conditions(rule.args ?? [])
         else { return false }
-        for name in rule["names"] as? [String] ?? [] {
+        for name in rule.names {
             let number = seccomp_syscall_resolve_name(name)
             guard number != __NR_SCMP_ERROR else { continue }
             let status = seccomp_rule_add_array(
@@ -62,8 +63,8 @@ struct SeccompFilter {
         return true
     }
 
-    private static func action(_ name: Any?, errno: Int?) -> UInt32? {
-        switch name as? String {
+    private static func action(_ name: String, errno: Int?) -> UInt32? {
+        switch name {
         case "SCMP_ACT_ALLOW": 0x7FFF_0000
         case "SCMP_ACT_LOG": 0x7FFC_0000
         case "SCMP_ACT_ERRNO":
@@ -75,24 +76,26 @@ struct SeccompFilter {
     }
 
     /// All must hold; the library takes one for each argument.
-    private static func conditions(_ arguments: [[String: Any]]) -> [scmp_arg_cmp]? {
+    private static func conditions(_ arguments: [OCIConfiguration.ArgumentCondition])
+        -> [scmp_arg_cmp]?
+    {
         var conditions: [scmp_arg_cmp] = []
         for argument in arguments {
-            guard let index = argument["index"] as? Int, (0..<6).contains(index),
-                let comparison = comparison(argument["op"]),
-                !conditions.contains(where: { $0.arg == UInt32(index) })
+            guard argument.index < 6,
+                let comparison = comparison(argument.op),
+                !conditions.contains(where: { $0.arg == argument.index })
             else { return nil }
             conditions.append(
                 scmp_arg_cmp(
-                    arg: UInt32(index), op: comparison,
-                    datum_a: (argument["value"] as? UInt64) ?? 0,
-                    datum_b: (argument["valueTwo"] as? UInt64) ?? 0))
+                    arg: argument.index, op: comparison,
+                    datum_a: argument.value ?? 0,
+                    datum_b: argument.valueTwo ?? 0))
         }
         return conditions
     }
 
-    private static func comparison(_ name: Any?) -> scmp_compare? {
-        switch name as? String {
+    private static func comparison(_ name: String) -> scmp_compare? {
+        switch name {
         case "SCMP_CMP_NE": SCMP_CMP_NE
         case "SCMP_CMP_LT": SCMP_CMP_LT
         case "SCMP_CMP_LE": SCMP_CMP_LE

@@ -2,16 +2,36 @@ import Foundation
 
 /// podman's seccomp profile, reduced to this machine's architectures and a task's capabilities.
 final class SeccompProfile: @unchecked Sendable {
-    private let action: String
-    private let errno: Any?
-    private let rules: [[String: Any]]
+    /// The file, in the format of containers-common.
+    private struct Document: Decodable {
+        var defaultAction: String
+        var defaultErrnoRet: Int?
+        var syscalls: [Rule]
+    }
+
+    /// A rule, and the machines and tasks to which it applies.
+    private struct Rule: Decodable {
+        var names: [String]?
+        var action: String
+        var errnoRet: Int?
+        var args: [OCIConfiguration.ArgumentCondition]?
+        var includes: Scope?
+        var excludes: Scope?
+    }
+
+    private struct Scope: Decodable {
+        var arches: [String]?
+        var caps: [String]?
+    }
+
+    private let document: Document
     private let lock = NSLock()
     private var rights: [Set<String>: Rights] = [:]
 
     /// What tasks with the same capabilities may ask of the kernel.
     struct Rights {
         /// The `linux.seccomp` object of an OCI configuration.
-        let object: [String: Any]
+        let rules: OCIConfiguration.Seccomp
         /// The same, compiled, in Base64; `nil` when that could not be done.
         let compiled: String?
     }
@@ -21,17 +41,13 @@ final class SeccompProfile: @unchecked Sendable {
 
     init(path: String) throws(RunnerError) {
         guard let bytes = Files.read(path),
-            let parsed = try? JSONSerialization.jsonObject(with: Data(bytes)) as? [String: Any],
-            let action = parsed["defaultAction"] as? String,
-            let rules = parsed["syscalls"] as? [[String: Any]]
+            let document = try? JSONDecoder().decode(Document.self, from: Data(bytes))
         else {
             throw RunnerError(
                 "the seccomp profile \(path) is unreadable or invalid; reinstall "
                     + "golang-github-containers-common")
         }
-        self.action = action
-        self.rules = rules
-        errno = parsed["defaultErrnoRet"]
+        self.document = document
     }
 
     /// What a task with these capabilities may ask of the kernel.
@@ -39,10 +55,10 @@ final class SeccompProfile: @unchecked Sendable {
         lock.withLock {
             if let known = rights[capabilities] { return known }
             if rights.count >= SeccompProfile.rightsMax { rights = [:] }
-            let object = make(capabilities)
+            let rules = make(capabilities)
             let made = Rights(
-                object: object,
-                compiled: SeccompFilter(object).map { Data($0.program).base64EncodedString() })
+                rules: rules,
+                compiled: SeccompFilter(rules).map { Data($0.program).base64EncodedString() })
             rights[capabilities] = made
             return made
         }
@@ -51,35 +67,27 @@ final class SeccompProfile: @unchecked Sendable {
     /// What podman allows and no task gets: root in a container has the keyrings of the host's root.
     private static let refused: Set<String> = ["keyctl"]
 
-    private func make(_ capabilities: Set<String>) -> [String: Any] {
-        let kept = rules.filter { SeccompProfile.applies($0, capabilities) }.map { rule in
-            var rule = rule
-            let names = rule["names"] as? [String] ?? []
-            rule["names"] = names.filter { !SeccompProfile.refused.contains($0) }
-            return rule
+    private func make(_ capabilities: Set<String>) -> OCIConfiguration.Seccomp {
+        let kept = document.syscalls.filter { SeccompProfile.applies($0, capabilities) }.map {
+            OCIConfiguration.SystemCallRule(
+                names: ($0.names ?? []).filter { !SeccompProfile.refused.contains($0) },
+                action: $0.action, errnoRet: $0.errnoRet,
+                args: $0.args?.isEmpty == false ? $0.args : nil)
         }
-        var object: [String: Any] = [
-            "defaultAction": action, "architectures": SeccompProfile.architecture.oci,
-            "syscalls": kept.map { rule in
-                rule.filter { ["names", "action", "args", "errnoRet"].contains($0.key) }
-                    .filter { !($0.value is NSNull) && !(($0.value as? [Any])?.isEmpty ?? false) }
-            },
-        ]
-        if let errno { object["defaultErrnoRet"] = errno }
-        return object
+        return OCIConfiguration.Seccomp(
+            defaultAction: document.defaultAction, defaultErrnoRet: document.defaultErrnoRet,
+            architectures: SeccompProfile.architecture.oci,
+            syscalls: kept.filter { !$0.names.isEmpty })
     }
 
-    private static func applies(_ rule: [String: Any], _ capabilities: Set<String>) -> Bool {
-        func list(_ side: String, _ key: String) -> [String] {
-            (rule[side] as? [String: Any])?[key] as? [String] ?? []
-        }
-        let wantedArchitectures = list("includes", "arches")
+    private static func applies(_ rule: Rule, _ capabilities: Set<String>) -> Bool {
+        let wantedArchitectures = rule.includes?.arches ?? []
         if !wantedArchitectures.isEmpty, !wantedArchitectures.contains(architecture.go) {
             return false
         }
-        if list("excludes", "arches").contains(architecture.go) { return false }
-        if !list("includes", "caps").allSatisfy(capabilities.contains) { return false }
-        return !list("excludes", "caps").contains { capabilities.contains($0) }
+        if (rule.excludes?.arches ?? []).contains(architecture.go) { return false }
+        if !(rule.includes?.caps ?? []).allSatisfy(capabilities.contains) { return false }
+        return !(rule.excludes?.caps ?? []).contains { capabilities.contains($0) }
     }
 
     #if arch(arm64)
