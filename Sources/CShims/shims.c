@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/inotify.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -177,6 +178,15 @@ void magpie_block_broken_pipes(void) {
 }
 
 int magpie_eventfd(void) { return eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK); }
+
+int magpie_sealed_file(const char *name, const uint8_t *content, size_t size) {
+    int file = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    if (file < 0) return -1;
+    int seals = F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE;
+    if (write(file, content, size) == (ssize_t)size && fcntl(file, F_ADD_SEALS, seals) == 0) return file;
+    close(file);
+    return -1;
+}
 
 int64_t magpie_boottime(void) {
     struct timespec now;

@@ -14,6 +14,7 @@ package final class ContainerRunner: @unchecked Sendable {
     let configuration: RunnerConfiguration
     let cgroups: Cgroups
     let bundles: BundleWriter
+    let runtime: SealedRuntime
     let guardian: Guard
     let quota: DiskQuota
     let hostRoot: HostRootfs
@@ -83,6 +84,7 @@ package final class ContainerRunner: @unchecked Sendable {
         self.configuration = configuration
         cgroups = Cgroups(isRoot: configuration.rootlessUser == nil)
         bundles = try BundleWriter(configuration: configuration, cgroups: cgroups)
+        runtime = SealedRuntime(configuration.runtime)
         guardian = Guard(
             program: configuration.guardProgram, socket: "\(configuration.runDirectory)/guard.sock")
         (events, tell) = AsyncStream.makeStream()

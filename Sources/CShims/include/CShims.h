@@ -28,6 +28,10 @@ pid_t magpie_listener(int descriptor);
 /// Makes an event counter that does not block and is closed in children; -1 and errno on failure.
 int magpie_eventfd(void);
 
+/// Makes a file in memory with this content, which nobody can change, and which is closed in children;
+/// -1 and errno on failure.
+int magpie_sealed_file(const char *name, const uint8_t *content, size_t size);
+
 /// Listens on a stream socket at `path`, for one connection; -1 and errno on failure.
 int magpie_listen(const char *path);
 

@@ -116,7 +116,7 @@ extension ContainerRunner {
         arguments += mountArguments(plan, paths) + ["--"]
         arguments += [
             configuration.conmon, "--api-version", "1", "-c", id, "-u", id, "-n", id, "-r",
-            configuration.runtime, "-b", paths.bundle, "-p", paths.pidFile, "--conmon-pidfile",
+            runtime.path, "-b", paths.bundle, "-p", paths.pidFile, "--conmon-pidfile",
             paths.monitorPidFile, "--exit-dir", paths.exits, "--persist-dir", paths.bundle,
             "--full-attach", "-l", "k8s-file:\(paths.log)/log", "--log-level", "warning",
             "--no-sync-log",

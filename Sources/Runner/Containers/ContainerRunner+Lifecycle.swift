@@ -23,7 +23,7 @@ extension ContainerRunner {
             meter.begin(id, at: .now)
             update(id) { $0.isStarted = true }
             let result = try Spawner.run(
-                configuration.runtime, runtimeOptions + ["start", "\(id)"], witness: witness)
+                runtime.path, runtimeOptions + ["start", "\(id)"], witness: witness)
             // A short program, and its namespace, may be gone before the runtime has come to its own end.
             guard result.code == 0 || wasStarted(paths) else {
                 destroy(paths)

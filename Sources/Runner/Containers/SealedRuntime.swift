@@ -1,0 +1,54 @@
+import CShims
+import Foundation
+import Glibc
+
+/// A sealed copy of crun in memory, from which containers are created and started.
+///
+/// So that no container can overwrite its program file (CVE-2019-5736), crun makes such a copy at
+/// every start and executes itself again, which is a quarter of its work. It skips that when it already
+/// runs from one. Other runtimes and wrapper scripts run from their files.
+final class SealedRuntime: @unchecked Sendable {
+    private let runtime: String
+    private let lock = NSLock()
+    /// What to execute, for as long as the runtime's files stay as they are.
+    private var current: (path: String, files: FileStamps)?
+    private var copies: [Int32] = []
+
+    /// How many upgrades of crun get a copy; earlier copies stay, since a monitor may be about to use one.
+    private static let copiesMax = 16
+
+    init(_ runtime: String) { self.runtime = runtime }
+
+    deinit {
+        for copy in copies { close(copy) }
+    }
+
+    /// The program to execute in place of the runtime; valid while this object lives.
+    var path: String {
+        lock.withLock {
+            if let current, current.files.areCurrent { return current.path }
+            let file = Files.realPath(runtime)
+            var files = FileStamps()
+            for path in Set([runtime, file]) { files.add(path) }
+            let path = makeCopy(of: file) ?? runtime
+            current = (path, files)
+            return path
+        }
+    }
+
+    private func makeCopy(of file: String) -> String? {
+        guard copies.count < SealedRuntime.copiesMax, file.hasSuffix("/crun"),
+            let program = Files.read(file), program.starts(with: [0x7F] + "ELF".utf8)
+        else { return nil }
+        let copy = magpie_sealed_file("crun", program, program.count)
+        guard copy >= 0 else { return nil }
+        let path = "/proc/\(Files.linkTarget("/proc/self") ?? "")/fd/\(copy)"
+        // The kernel or a security module may forbid executing it.
+        guard RuntimeVersion(of: path)?.name == "crun" else {
+            close(copy)
+            return nil
+        }
+        copies.append(copy)
+        return path
+    }
+}
