@@ -42,11 +42,24 @@ public struct Wide128: Hashable, Comparable, Sendable {
     }
 
     /// Thirty-two lower-case hexadecimal digits.
-    public var hexadecimal: String {
-        [high, low].map { half in
-            let digits = String(half, radix: 16)
-            return String(repeating: "0", count: 16 - digits.count) + digits
-        }.joined()
+    public var hexadecimal: String { hexadecimal(dashesBefore: []) }
+
+    /// The same with a dash before the digits at these positions, which are in rising order.
+    func hexadecimal(dashesBefore positions: [Int]) -> String {
+        String(unsafeUninitializedCapacity: 32 + positions.count) { text in
+            var dashes = 0
+            for position in 0..<32 {
+                if dashes < positions.count, positions[dashes] == position {
+                    text[position + dashes] = UInt8(ascii: "-")
+                    dashes += 1
+                }
+                let half = position < 16 ? high : low
+                let digit = UInt8(half >> UInt64(60 - position % 16 * 4) & 0xF)
+                text[position + dashes] =
+                    digit < 10 ? UInt8(ascii: "0") + digit : UInt8(ascii: "a") + digit - 10
+            }
+            return 32 + dashes
+        }
     }
 
     /// Tells whether the left value's bytes sort first.

@@ -29,11 +29,7 @@ public struct TaskID: Hashable, Comparable, Sendable, CustomStringConvertible {
     }
 
     /// The form `xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx` in lower case.
-    public var description: String {
-        var digits = Array(value.hexadecimal)
-        for position in [20, 16, 12, 8] { digits.insert("-", at: position) }
-        return String(digits)
-    }
+    public var description: String { value.hexadecimal(dashesBefore: [8, 12, 16, 20]) }
 
     /// Tells whether the left identifier's bytes sort first.
     @inlinable

@@ -20,13 +20,14 @@ struct ContainerPaths: Sendable {
 
     init(_ id: ContainerID, _ configuration: RunnerConfiguration) {
         self.id = id
-        bundle = "\(configuration.runDirectory)/bundles/\(id)"
-        layer = "\(configuration.dataDirectory)/layers/\(id)"
-        log = "\(configuration.dataDirectory)/logs/\(id)"
+        let name = id.description
+        bundle = "\(configuration.runDirectory)/bundles/\(name)"
+        layer = "\(configuration.dataDirectory)/layers/\(name)"
+        log = "\(configuration.dataDirectory)/logs/\(name)"
         exits = "\(configuration.runDirectory)/exits"
-        runtime = "\(configuration.runDirectory)/runtime/\(id)"
-        ownGroup = "\(configuration.nodeGroup)/\(id)"
-        sharedGroup = "\(configuration.sharedGroup)/\(id)"
+        runtime = "\(configuration.runDirectory)/runtime/\(name)"
+        ownGroup = "\(configuration.nodeGroup)/\(name)"
+        sharedGroup = "\(configuration.sharedGroup)/\(name)"
     }
 
     /// Its cgroup once it is made; the kernel is asked, so this also holds without a bundle.

@@ -13,6 +13,8 @@ struct Cgroups: Sendable {
     let hidden: String?
     /// Whether swap is counted.
     let countsSwap: Bool
+    /// The roots of the hierarchies in which containers get groups.
+    private let hierarchies: [String]
 
     static let root = "/sys/fs/cgroup"
 
@@ -24,6 +26,12 @@ struct Cgroups: Sendable {
         hidden = isUnified || controllers.isEmpty ? nil : unified
         countsSwap =
             isUnified || Files.exists("\(Cgroups.root)/memory/memory.memsw.limit_in_bytes")
+        let mounted =
+            isUnified
+            ? [Cgroups.root]
+            : Files.names(in: Cgroups.root).map { "\(Cgroups.root)/\($0)" }.filter(
+                Files.isDirectory)
+        hierarchies = isRoot ? mounted : []
     }
 
     /// Whether this machine swaps at all.
@@ -197,13 +205,6 @@ struct Cgroups: Sendable {
             _ = removeTree("\(directory)/\(name)", depth: depth + 1)
         }
         return rmdir(directory) == 0
-    }
-
-    private var hierarchies: [String] {
-        guard isUsable else { return [] }
-        if isUnified { return [Cgroups.root] }
-        return Files.names(in: Cgroups.root).map { "\(Cgroups.root)/\($0)" }
-            .filter(Files.isDirectory)
     }
 }
 

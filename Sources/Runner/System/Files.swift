@@ -64,7 +64,8 @@ package enum Files {
             return []
         }
         var bytes: [UInt8] = []
-        var buffer = [UInt8](repeating: 0, count: min(limit, 64 << 10))
+        // Most files are a line of the kernel's or the runtime's.
+        var buffer = [UInt8](repeating: 0, count: min(limit, 512))
         while bytes.count < limit {
             let wanted = min(buffer.count, limit - bytes.count)
             let count = pread(descriptor, &buffer, wanted, start + off_t(bytes.count))
@@ -72,6 +73,9 @@ package enum Files {
             guard count >= 0 else { return nil }
             if count == 0 { break }
             bytes += buffer[..<count]
+            if count == buffer.count, count < 64 << 10 {
+                buffer = [UInt8](repeating: 0, count: 64 << 10)
+            }
         }
         return bytes
     }
