@@ -1,3 +1,4 @@
+import ControlAPI
 import Foundation
 import Glibc
 import Subprocess
@@ -17,9 +18,43 @@ struct BenchNode: Sendable {
         return FilePath(own.deletingLastPathComponent().appendingPathComponent(program).path)
     }
 
+    /// Runs `body` on a cluster in which every node votes, and ends the daemons whatever comes.
+    ///
+    /// `daemon` is another version's program; the default is the one beside this program.
+    static func withCluster<Result>(
+        of count: Int, in folder: String, daemon: FilePath = path("daemon"),
+        _ body: ([BenchNode]) async throws -> Result
+    ) async throws -> Result {
+        var nodes: [BenchNode] = []
+        do {
+            let first = try await start(1, in: folder, daemon: daemon, ["start"])
+            nodes.append(first)
+            let token = try await Program.run("daemon", ["token", "--data-dir", first.directory])
+            let join = ["join", first.address, "--token", token.trimmed]
+            while nodes.count < count {
+                nodes.append(try await start(nodes.count + 1, in: folder, daemon: daemon, join))
+            }
+            while try await first.voterCount() < count {
+                try await Task.sleep(for: .milliseconds(100))
+            }
+            let result = try await body(nodes)
+            for node in nodes { await node.stop() }
+            return result
+        } catch {
+            for node in nodes { await node.stop() }
+            throw error
+        }
+    }
+
+    private func voterCount() async throws -> Int {
+        let views = try await client(["nodes", "-o", "json"])
+        return try JSONDecoder().decode([NodeView].self, from: Data(views.utf8))
+            .count { $0.voter && $0.state == "alive" }
+    }
+
     /// Starts a daemon and waits for its `ready` line.
     static func start(
-        _ number: Int, in folder: String, _ command: [String]
+        _ number: Int, in folder: String, daemon: FilePath = path("daemon"), _ command: [String]
     ) async throws -> BenchNode {
         let name = "bench\(number)"
         let address = "127.0.0.\(100 + number):17946"
@@ -33,7 +68,7 @@ struct BenchNode: Sendable {
         let run = Task {
             defer { announce.finish() }
             _ = try await Subprocess.run(
-                .path(path("daemon")), arguments: Arguments(arguments), input: .none,
+                .path(daemon), arguments: Arguments(arguments), input: .none,
                 output: .sequence, error: .discarded
             ) { execution in
                 try await withTaskCancellationHandler {
@@ -55,6 +90,13 @@ struct BenchNode: Sendable {
 
     /// The daemon's memory at this moment.
     var memory: ProcessMemory { ProcessMemory(of: process) }
+
+    /// The CPU time of the daemon's own threads so far, without that of the programs it starts.
+    func cpuMilliseconds() throws -> Double {
+        let stat = try String(contentsOfFile: "/proc/\(process)/stat", encoding: .utf8)
+        let ticks = stat.split(separator: " ").dropFirst(13).prefix(2).compactMap { Double($0) }
+        return ticks.reduce(0, +) * 1_000 / Double(sysconf(Int32(_SC_CLK_TCK)))
+    }
 
     /// An address of the node's API, over its local socket.
     func url(_ path: String) -> String { BenchNode.url(path, of: directory) }
@@ -97,6 +139,11 @@ struct BenchFailure: Error, CustomStringConvertible {
     init(_ description: String) {
         self.description = description
     }
+}
+
+extension String {
+    /// Without the line end that a program printed.
+    var trimmed: String { trimmingCharacters(in: .whitespacesAndNewlines) }
 }
 
 extension [String] {

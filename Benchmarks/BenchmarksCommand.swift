@@ -6,7 +6,8 @@ struct BenchmarksCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "benchmarks", abstract: "Measures Magpie; prints JSON.",
         subcommands: [
-            ClaimsBenchmark.self, ClusterBenchmark.self, ContainersBenchmark.self,
+            ArraysBenchmark.self, ClaimsBenchmark.self, ClusterBenchmark.self,
+            ContainersBenchmark.self,
             CoreBenchmark.self, FilesBenchmark.self, IdleBenchmark.self, MembershipBenchmark.self,
             StreamsBenchmark.self, TableBenchmark.self,
         ])

@@ -18,36 +18,7 @@ struct ClusterBenchmark: AsyncParsableCommand {
 
     func run() async throws {
         try await BenchFolder.use("bench") { folder in
-            var nodes: [BenchNode] = []
-            do {
-                try await form(&nodes, in: folder)
-                try BenchFolder.print(try await measure(nodes))
-            } catch {
-                for node in nodes { await node.stop() }
-                throw error
-            }
-            for node in nodes { await node.stop() }
-        }
-    }
-
-    /// Adds nodes as they start, so that none is forgotten when the next one can't.
-    private func form(_ nodes: inout [BenchNode], in folder: String) async throws {
-        let first = try await BenchNode.start(1, in: folder, ["start"])
-        nodes.append(first)
-        let token = try await Program.run("daemon", ["token", "--data-dir", first.directory])
-            .trimmingCharacters(in: .whitespacesAndNewlines)
-        for number in 2...3 {
-            nodes.append(
-                try await BenchNode.start(
-                    number, in: folder, ["join", first.address, "--token", token]))
-        }
-        // Three voters are part of what is measured.
-        while true {
-            let views = try JSONDecoder().decode(
-                [NodeView].self,
-                from: Data(try await first.client(["nodes", "-o", "json"]).utf8))
-            if views.count(where: { $0.voter && $0.state == "alive" }) == 3 { return }
-            try await Task.sleep(for: .milliseconds(100))
+            try BenchFolder.print(try await BenchNode.withCluster(of: 3, in: folder, measure))
         }
     }
 

@@ -29,17 +29,12 @@ struct FilesBenchmark: AsyncParsableCommand {
 
     func run() async throws {
         try await BenchFolder.use("files", below: folder) { folder in
-            let node = try await BenchNode.start(1, in: folder, ["start"])
-            do {
-                let report = try await RsyncServer.use(in: folder) { rsync in
-                    try await measure(FilesTrial(node: node, rsync: rsync, folder: folder))
+            let report = try await BenchNode.withCluster(of: 1, in: folder) { nodes in
+                try await RsyncServer.use(in: folder) { rsync in
+                    try await measure(FilesTrial(node: nodes[0], rsync: rsync, folder: folder))
                 }
-                try BenchFolder.print(report)
-            } catch {
-                await node.stop()
-                throw error
             }
-            await node.stop()
+            try BenchFolder.print(report)
         }
     }
 

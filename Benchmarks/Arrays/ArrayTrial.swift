@@ -1,0 +1,160 @@
+import AsyncHTTPClient
+import ControlAPI
+import Foundation
+import NIOCore
+import NIOHTTP1
+
+/// Timed work on one daemon; every method checks that the work was really done.
+struct ArrayTrial {
+    /// How fast tasks ran, and what each cost the daemon.
+    struct Rate {
+        var perSecond: Double
+        var daemonMilliseconds: Double
+    }
+
+    let node: BenchNode
+
+    /// Runs an attached array, from the client's start to its exit.
+    func runArray(of members: Int, chunk: Int) async throws -> Rate {
+        try await rate(of: members) {
+            try await node.client(["run", "--array", "1-\(members)", "--chunk", "\(chunk)", "true"])
+        }
+    }
+
+    /// Runs plain tasks, which are all queued before the clock starts.
+    func runTasks(count: Int) async throws -> Rate {
+        let blocker = try await block()
+        let tasks = try await submit(count, SpecView(command: ["true"]))
+        let rate = try await rate(of: count) {
+            try await node.client(["cancel", blocker])
+            // Waiting for each would cost the daemon as many requests.
+            try await node.client(["wait"] + tasks.suffix(20))
+        }
+        try await node.client(["wait"] + tasks)
+        return rate
+    }
+
+    /// The seconds until an array is acknowledged, and from its cancel to its end.
+    func submitAndCancel(members: Int) async throws -> (submit: Double, cancel: Double) {
+        var array = ""
+        let submit = try await timeInSeconds {
+            array = try await node.client(["run", "-d", "--array", "1-\(members)", "true"]).trimmed
+        }
+        while try await status(array).state == "queued" { try await pause() }
+        let cancel = try await timeInSeconds {
+            try await node.client(["cancel", array])
+            while try await !status(array).isTerminal { try await pause() }
+        }
+        return (submit, cancel)
+    }
+
+    /// The seconds from a cancel by label until no task is queued any more.
+    func cancelByLabel(count: Int) async throws -> Double {
+        var spec = SpecView(command: ["true"])
+        (spec.labels, spec.constraints) = (["batch=1"], ["nowhere=1"])
+        _ = try await submit(count, spec)
+        return try await timeInSeconds {
+            try await node.client(["cancel", "-l", "batch=1"])
+            while try await canceledCount() < count { try await pause() }
+        }
+    }
+
+    /// The seconds that one link of a chain takes, by the daemon's clock.
+    func runChain(links: Int) async throws -> Double {
+        let blocker = try await block()
+        var last = blocker
+        for link in 0..<links {
+            let after = link == 0 ? "--after-any" : "--after"
+            last = try await node.client(["run", "-d", after, last, "true"]).trimmed
+        }
+        try await node.client(["cancel", blocker])
+        try await node.client(["wait", last])
+        return try await seconds(from: status(blocker).ended, to: status(last).ended)
+            / Double(links)
+    }
+
+    /// The seconds from a task's submission to its end on an idle node, by the daemon's clock.
+    func runLoneTask() async throws -> Double {
+        let task = try await node.client(["run", "-d", "true"]).trimmed
+        try await node.client(["wait", task])
+        let view = try await status(task)
+        return try seconds(from: view.submitted, to: view.ended)
+    }
+
+    // MARK: Steps
+
+    private func rate(of count: Int, _ work: () async throws -> Void) async throws -> Rate {
+        let before = try node.cpuMilliseconds()
+        let seconds = try await timeInSeconds(work)
+        return Rate(
+            perSecond: Double(count) / seconds,
+            daemonMilliseconds: (try node.cpuMilliseconds() - before) / Double(count))
+    }
+
+    /// Starts a task that takes the whole node until it is canceled.
+    private func block() async throws -> String {
+        let options = ["run", "-d", "--cpus", "4", "--grace", "0s"]
+        let task = try await node.client(options + ["sleep", "3600"]).trimmed
+        while try await status(task).state != "running" { try await pause() }
+        return task
+    }
+
+    /// Submits tasks over several connections, and returns their IDs in order.
+    private func submit(_ count: Int, _ spec: SpecView) async throws -> [String] {
+        var request = HTTPClientRequest(url: node.url(APIPaths.tasks))
+        request.method = .POST
+        request.headers.add(name: "content-type", value: "application/json")
+        request.body = .bytes(try JSONEncoder().encode(SubmitRequest(spec: spec)))
+        let lanes = 8
+        return try await withThrowingTaskGroup(of: [String].self) { [request] group in
+            for lane in 0..<lanes {
+                group.addTask {
+                    var tasks: [String] = []
+                    for _ in stride(from: lane, to: count, by: lanes) {
+                        let reply = try await ArrayTrial.send(request)
+                        tasks.append(
+                            try JSONDecoder().decode(SubmitReply.self, from: reply).task.id)
+                    }
+                    return tasks
+                }
+            }
+            return try await group.reduce([], +).sorted()
+        }
+    }
+
+    private func status(_ task: String) async throws -> TaskView {
+        let reply = try await ArrayTrial.send(HTTPClientRequest(url: node.url(APIPaths.task(task))))
+        return try JSONDecoder().decode(TaskView.self, from: reply)
+    }
+
+    private func canceledCount() async throws -> Int {
+        let reply = try await ArrayTrial.send(HTTPClientRequest(url: node.url(APIPaths.metrics)))
+        let line = String(decoding: reply, as: UTF8.self).split(separator: "\n")
+            .first { $0.hasPrefix(#"magpie_tasks{state="canceled"}"#) }
+        guard let count = line?.split(separator: " ").last.flatMap({ Int($0) }) else {
+            throw BenchFailure("the daemon's metrics do not count canceled tasks")
+        }
+        return count
+    }
+
+    private static func send(_ request: HTTPClientRequest) async throws -> Data {
+        let response = try await HTTPClient.shared.execute(request, timeout: .seconds(60))
+        let body = Data(try await response.body.collect(upTo: 1 << 20).readableBytesView)
+        guard response.status.code < 300 else {
+            throw BenchFailure("\(request.url): \(String(decoding: body, as: UTF8.self))")
+        }
+        return body
+    }
+
+    private func seconds(from start: String?, to end: String?) throws -> Double {
+        let format = Date.ISO8601FormatStyle(includingFractionalSeconds: true)
+        return try format.parse(end ?? "").timeIntervalSince(format.parse(start ?? ""))
+    }
+
+    private func pause() async throws { try await Task.sleep(for: .milliseconds(20)) }
+}
+
+/// How long some work takes.
+func timeInSeconds(_ work: () async throws -> Void) async rethrows -> Double {
+    try await ContinuousClock().measure(work) / .seconds(1)
+}
