@@ -46,7 +46,8 @@ lay_out() {
         install -m 755 -s "$programs/$program" "$directory/lib/magpie/"
     done
     ln -s ../lib/magpie/daemon ../lib/magpie/client "$directory/bin/"
-    install -m 644 "$root/LICENSE" "$directory/share/doc/magpie/copyright"
+    cat "$root/Packaging/NOTICE" "$root/LICENSE" >"$directory/share/doc/magpie/copyright"
+    chmod 644 "$directory/share/doc/magpie/copyright"
     lay_out_help "$programs" "$prefix" "$directory"
 
     # In a unit, % starts a specifier and a space ends the path.
