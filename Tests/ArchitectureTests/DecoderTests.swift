@@ -61,6 +61,7 @@ import Testing
         "Client/StoredCredentials": "",
         "Cluster/ImageMessage": "Cluster.ImageMessage",
         "Cluster/AttemptRow": "AttemptRow.self",
+        "Cluster/ResultPage": "ResultPage.self",
         "Cluster/RunningTime": "",
         "Cluster/TableRow": "Cluster.TableRow",
         "Cluster/TaskDelta": "TaskDelta.self",

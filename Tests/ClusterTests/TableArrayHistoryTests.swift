@@ -40,7 +40,7 @@ import Testing
             case .count: $0.history.countMax = 2
             case .lock: $0.history.lockSizeBytesMax = 2 * (80 + 9 * 151) + 50
             case .room: $0.tasksMax = 24
-            case .pages: $0.history.pageSizeBytesMax = 3 * Footprint.emptyPageSizeBytes
+            case .pages: $0.history.pageSizeBytesMax = 3 * PartCost.emptyPageSizeBytes
             }
         }
         bench.submit(1, at: 0)

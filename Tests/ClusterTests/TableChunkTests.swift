@@ -150,7 +150,7 @@ import Testing
         #expect(bench.submitFailures == [array])
         for table in bench.replicas {
             #expect(table.records.isEmpty && table.collected.intervalCount == 2)
-            #expect(table.parts.total == Footprint() && table.closed.endedParts == Footprint())
+            #expect(table.parts.total == PartCost() && table.closed.endedParts == PartCost())
         }
     }
 

@@ -54,16 +54,16 @@ struct TaskHistory: Sendable {
     /// The arrays among them that have result pages.
     private var paged = RangedMap<PagedRank, Entry>()
     /// What the tasks of both maps take in the lock's table, and all that their parts take.
-    private var used = Footprint()
+    private var used = PartCost()
     /// What the kept parts of each ended array take.
-    private var charges: [TaskID: Footprint] = [:]
+    private var charges: [TaskID: PartCost] = [:]
     private var timers = TimerHeap<TaskID>()
     /// How many tasks of the table have ended.
     private(set) var endedCount = 0
     /// About how many bytes they take in the lock's table, without their parts.
     private(set) var endedLockSizeBytes = 0
     /// What their kept parts take.
-    private(set) var endedParts = Footprint()
+    private(set) var endedParts = PartCost()
 
     init(retention: Duration, limits: HistoryLimits) {
         self.retention = retention
@@ -92,13 +92,13 @@ struct TaskHistory: Sendable {
     }
 
     /// Sets what the kept parts of an array take; nothing happens unless it has ended.
-    mutating func charge(_ parts: Footprint, to array: TaskRecord) {
-        let before = charges[array.id] ?? Footprint()
+    mutating func charge(_ parts: PartCost, to array: TaskRecord) {
+        let before = charges[array.id] ?? PartCost()
         guard parts != before, let closed = array.closed, !array.isPart else { return }
         let entry = take(Rank(closed: closed, id: array.id))
         endedParts -= before
         endedParts += parts
-        charges[array.id] = parts == Footprint() ? nil : parts
+        charges[array.id] = parts == PartCost() ? nil : parts
         if let entry { insert(entry, for: array) }
     }
 
@@ -127,7 +127,7 @@ struct TaskHistory: Sendable {
     ///   - parts: What the kept parts of all arrays take, ended or not.
     ///   - stepsMax: How many tasks to mark at most; the next call goes on.
     ///   - now: The present time.
-    mutating func enforceLimits(room: Int, parts: Footprint, stepsMax: Int, at now: Instant) {
+    mutating func enforceLimits(room: Int, parts: PartCost, stepsMax: Int, at now: Instant) {
         var open = parts
         open -= endedParts
         for _ in 0..<stepsMax {
@@ -160,7 +160,7 @@ struct TaskHistory: Sendable {
     // MARK: Ranking
 
     /// The next task to mark; `open` is what the kept parts of arrays take that have not ended.
-    private func nextOverLimit(room: Int, open: Footprint) -> Rank? {
+    private func nextOverLimit(room: Int, open: PartCost) -> Rank? {
         if used.pageSizeBytes + open.pageSizeBytes > limits.pageSizeBytesMax,
             let array = first(in: paged, from: PagedRank(isRetained: false, rank: .lowest))
         {

@@ -26,7 +26,7 @@ package struct TaskRecord: Sendable {
         var unknownTail: [UInt8] = []
 
         /// About how many bytes the task takes in the lock's table.
-        var lockSizeBytes: Int { Footprint.lockEntrySizeBytes + outcome.reason.utf8.count }
+        var lockSizeBytes: Int { PartCost.lockEntrySizeBytes + outcome.reason.utf8.count }
     }
 
     /// The attempts that a record shows.

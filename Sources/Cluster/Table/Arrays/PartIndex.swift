@@ -7,7 +7,7 @@ import Model
 struct PartIndex: Sendable {
     private struct Row: Sendable {
         var id: TaskID
-        var footprint = Footprint(rows: 1)
+        var cost = PartCost(rows: 1)
         var isClosed = false
         /// Whether it stays for as long as its array.
         var isKept = false
@@ -19,7 +19,7 @@ struct PartIndex: Sendable {
         var unfolded: Set<Int> = []
         /// The revision at which each chunk's fold was seen.
         var folded: [Int: UInt64] = [:]
-        var kept = Footprint()
+        var kept = PartCost()
     }
 
     private var arrays: [TaskID: Parts] = [:]
@@ -30,9 +30,9 @@ struct PartIndex: Sendable {
     /// Since when parts wait for their array's record.
     private var orphans: [TaskID: Instant] = [:]
     /// What all parts take.
-    private(set) var total = Footprint()
+    private(set) var total = PartCost()
     /// What those take that stay for as long as their arrays.
-    private(set) var kept = Footprint()
+    private(set) var kept = PartCost()
 
     // MARK: Changes of the table
 
@@ -42,7 +42,7 @@ struct PartIndex: Sendable {
         switch part.spec.arrayRole {
         case .chunk(let chunk):
             if let close = part.close {
-                row.footprint.lockSizeBytes = close.lockSizeBytes
+                row.cost.lockSizeBytes = close.lockSizeBytes
                 row.isClosed = true
                 row.isKept = ChunkEnd(close.outcome.kind).keepsRow
                 arrays[chunk.array, default: Parts()].unfolded.insert(chunk.number)
@@ -52,7 +52,7 @@ struct PartIndex: Sendable {
                 row, forKey: chunk.number)
             account(for: row, replacing: old, of: chunk.array)
         case .results(let array, let page):
-            row.footprint.pageSizeBytes = Footprint.emptyPageSizeBytes + part.results.sizeBytes
+            row.cost.pageSizeBytes = PartCost.emptyPageSizeBytes + part.results.sizeBytes
             row.isKept = true
             let old = arrays[array, default: Parts()].pages.updateValue(row, forKey: page)
             account(for: row, replacing: old, of: array)
@@ -78,11 +78,11 @@ struct PartIndex: Sendable {
     }
 
     private mutating func account(for new: Row?, replacing old: Row?, of array: TaskID) {
-        if let old { total -= old.footprint }
-        if let new { total += new.footprint }
-        var change = Footprint()
-        if let old, old.isKept { change -= old.footprint }
-        if let new, new.isKept { change += new.footprint }
+        if let old { total -= old.cost }
+        if let new { total += new.cost }
+        var change = PartCost()
+        if let old, old.isKept { change -= old.cost }
+        if let new, new.isKept { change += new.cost }
         kept += change
         arrays[array]?.kept += change
     }
@@ -164,5 +164,5 @@ struct PartIndex: Sendable {
     func unfolded(of array: TaskID) -> [Int] { arrays[array]?.unfolded.sorted() ?? [] }
 
     /// What the parts take that stay for as long as the array.
-    func kept(by array: TaskID) -> Footprint { arrays[array]?.kept ?? Footprint() }
+    func kept(by array: TaskID) -> PartCost { arrays[array]?.kept ?? PartCost() }
 }

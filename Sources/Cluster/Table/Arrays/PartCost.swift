@@ -1,5 +1,5 @@
 /// What some records take of the things that the cluster can run out of.
-struct Footprint: Hashable, Sendable {
+struct PartCost: Hashable, Sendable {
     /// Records in the table.
     var rows = 0
     /// Bytes in the lock's table.
@@ -12,13 +12,13 @@ struct Footprint: Hashable, Sendable {
     /// The memory of a result page beside its entries: record, spec, dots and index entries.
     static let emptyPageSizeBytes = 2_048
 
-    static func += (left: inout Footprint, right: Footprint) {
+    static func += (left: inout PartCost, right: PartCost) {
         left.rows += right.rows
         left.lockSizeBytes += right.lockSizeBytes
         left.pageSizeBytes += right.pageSizeBytes
     }
 
-    static func -= (left: inout Footprint, right: Footprint) {
+    static func -= (left: inout PartCost, right: PartCost) {
         left.rows -= right.rows
         left.lockSizeBytes -= right.lockSizeBytes
         left.pageSizeBytes -= right.pageSizeBytes
