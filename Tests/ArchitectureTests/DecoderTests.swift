@@ -50,6 +50,9 @@ import Testing
     private static let onlyWritten: Set<String> = [
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore",
+        // Fuzzed as a whole, by the decoder `Runner.SeccompProfile`.
+        "SeccompDocument", "SeccompDocument.Rule", "SeccompDocument.Scope",
+        "OCIConfiguration.ArgumentCondition",
     ]
 
     /// Files that take bytes apart, and the decoder that does it; empty where only this node's own

@@ -2,29 +2,7 @@ import Foundation
 
 /// podman's seccomp profile, reduced to this machine's architectures and a task's capabilities.
 final class SeccompProfile: @unchecked Sendable {
-    /// The file, in the format of containers-common.
-    private struct Document: Decodable {
-        var defaultAction: String
-        var defaultErrnoRet: Int?
-        var syscalls: [Rule]
-    }
-
-    /// A rule, and the machines and tasks to which it applies.
-    private struct Rule: Decodable {
-        var names: [String]?
-        var action: String
-        var errnoRet: Int?
-        var args: [OCIConfiguration.ArgumentCondition]?
-        var includes: Scope?
-        var excludes: Scope?
-    }
-
-    private struct Scope: Decodable {
-        var arches: [String]?
-        var caps: [String]?
-    }
-
-    private let document: Document
+    private let document: SeccompDocument
     private let lock = NSLock()
     private var rights: [Set<String>: Rights] = [:]
 
@@ -41,7 +19,7 @@ final class SeccompProfile: @unchecked Sendable {
 
     init(path: String) throws(RunnerError) {
         guard let bytes = Files.read(path),
-            let document = try? JSONDecoder().decode(Document.self, from: Data(bytes))
+            let document = try? JSONDecoder().decode(SeccompDocument.self, from: Data(bytes))
         else {
             throw RunnerError(
                 "the seccomp profile \(path) is unreadable or invalid; reinstall "
@@ -80,7 +58,7 @@ final class SeccompProfile: @unchecked Sendable {
             syscalls: kept.filter { !$0.names.isEmpty })
     }
 
-    private static func applies(_ rule: Rule, _ capabilities: Set<String>) -> Bool {
+    private static func applies(_ rule: SeccompDocument.Rule, _ capabilities: Set<String>) -> Bool {
         let wantedArchitectures = rule.includes?.arches ?? []
         if !wantedArchitectures.isEmpty, !wantedArchitectures.contains(architecture.go) {
             return false
@@ -99,4 +77,26 @@ final class SeccompProfile: @unchecked Sendable {
             go: "amd64", oci: ["SCMP_ARCH_X86_64", "SCMP_ARCH_X86", "SCMP_ARCH_X32"]
         )
     #endif
+}
+
+/// The profile's file, in the format of containers-common.
+private struct SeccompDocument: Decodable {
+    /// A rule, and the machines and tasks to which it applies.
+    struct Rule: Decodable {
+        var names: [String]?
+        var action: String
+        var errnoRet: Int?
+        var args: [OCIConfiguration.ArgumentCondition]?
+        var includes: Scope?
+        var excludes: Scope?
+    }
+
+    struct Scope: Decodable {
+        var arches: [String]?
+        var caps: [String]?
+    }
+
+    var defaultAction: String
+    var defaultErrnoRet: Int?
+    var syscalls: [Rule]
 }
