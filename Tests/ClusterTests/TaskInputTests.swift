@@ -158,11 +158,19 @@ import Testing
         let (image, id) = (ImageBench.digest([7]), ContainerID(task: task, token: .zero))
         var spec = FileCluster.spec(inputs: inputs)
         spec.rootfs = .image(try #require(ImageName("app")), image)
-        let stored = TreeRetention(timing: FileCluster.timing)
-        #expect(waits.add(id, for: spec, stored).count == 2)
+        let empty = TreeRetention(timing: FileCluster.timing)
+        var stored = empty
+        let tree = StoredTree(digest: inputs.digest, diskBytes: 1, serial: 1)
+        _ = stored.add(tree, isNamed: true, at: Instant(nanoseconds: 0))
+        #expect(waits.add(id, for: spec, empty).count == 2)
         #expect(waits.arrived(.tree(inputs.digest), stored).ready.isEmpty)
         #expect(waits.arrived(.image(image), stored).ready == [id])
+        // A tree that is lost while the image comes is asked for again.
         _ = waits.add(id, for: spec, stored)
+        let afterLoss = waits.arrived(.image(image), empty)
+        #expect(afterLoss.ready.isEmpty && afterLoss.requests.count == 1)
+        #expect(waits.arrived(.tree(inputs.digest), stored).ready == [id])
+        _ = waits.add(id, for: spec, empty)
         #expect(waits.failed(.image(image)) == [id])
         #expect(waits.arrived(.tree(inputs.digest), stored).ready.isEmpty)
     }
