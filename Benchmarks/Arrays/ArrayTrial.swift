@@ -48,15 +48,18 @@ struct ArrayTrial {
         return (submit, cancel)
     }
 
-    /// The seconds from a cancel by label until no task is queued any more.
-    func cancelByLabel(count: Int) async throws -> Double {
+    /// The seconds that a cancel by label takes, and those until the lock has closed every task.
+    func cancelByLabel(count: Int) async throws -> (command: Double, closed: Double) {
         var spec = SpecView(command: ["true"])
         (spec.labels, spec.constraints) = (["batch=1"], ["nowhere=1"])
         _ = try await submit(count, spec)
-        return try await timeInSeconds {
+        let command = try await timeInSeconds {
             try await node.client(["cancel", "-l", "batch=1"])
+        }
+        let rest = try await timeInSeconds {
             while try await canceledCount() < count { try await pause() }
         }
+        return (command, command + rest)
     }
 
     /// The seconds that one link of a chain takes, by the daemon's clock.

@@ -35,16 +35,16 @@ struct ArraysBenchmark: AsyncParsableCommand {
     }
 
     func run() async throws {
-        try await BenchFolder.use("arrays") { folder in
-            var report: [String: Any] = ["rounds": rounds]
-            for part in part {
+        var report: [String: Any] = ["rounds": rounds]
+        for part in part {
+            try await BenchFolder.use("arrays") { folder in
                 let count = part == .million || part == .bulkCancel ? 3 : 1
                 report[part.rawValue] = try await BenchNode.withCluster(of: count, in: folder) {
                     try await measure(part, $0, folder).json
                 }
             }
-            try BenchFolder.print(report)
         }
+        try BenchFolder.print(report)
     }
 
     private func measure(_ part: Part, _ nodes: [BenchNode], _ folder: String) async throws
@@ -60,8 +60,11 @@ struct ArraysBenchmark: AsyncParsableCommand {
         case .chain: return try await chain(trial)
         case .bulkCancel:
             var figures = Figures()
-            figures.add("seconds", try await trial.cancelByLabel(count: queued))
-            figures.aim("under_10_s", figures["seconds"] < 10)
+            let (command, closed) = try await trial.cancelByLabel(count: queued)
+            figures.add("command_seconds", command)
+            figures.add("all_closed_seconds", closed)
+            figures.aim("command_under_10_s", command < 10)
+            figures.aim("all_closed_under_10_s", closed < 10)
             return figures
         }
     }

@@ -11,7 +11,7 @@ struct HyperQueue {
         from hyperqueue.cluster import LocalCluster, WorkerConfig
         folder = pathlib.Path(sys.argv[2])
         folder.mkdir()
-        with LocalCluster(folder, WorkerConfig()) as cluster:
+        with LocalCluster(str(folder), WorkerConfig()) as cluster:
             client, job = cluster.client(), Job()
             for _ in range(int(sys.argv[1])):
                 job.program(["true"], stdout=None, stderr=None)
