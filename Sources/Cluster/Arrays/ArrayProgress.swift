@@ -121,7 +121,7 @@ struct ArrayProgress: Sendable {
 
     /// Whether no chunk runs or can ever start, on any node.
     ///
-    /// Either all chunks are closed, or `parallelMax` stopped ones keep the gate shut for good.
+    /// Either all chunks are closed, or `parallelMax` stopped ones keep all others from starting.
     var hasEnded: Bool { closed.firstMissing(from: 0) >= gateEnd }
 
     /// Whether a chunk was closed because the array was stopped.

@@ -51,7 +51,7 @@ struct LogSource: Sendable {
         }
     }
 
-    /// Looks at the log; whoever follows one that was lost with its node goes on with the next attempt.
+    /// Reads the log; if it was lost with its node, a follower continues with the next attempt.
     func look(
         _ query: LogQuery, _ wanted: FencingToken?, _ start: LogStart, wait: Duration
     ) async throws -> APIServer.Look {

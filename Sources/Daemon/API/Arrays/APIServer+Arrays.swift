@@ -55,7 +55,7 @@ extension APIServer {
         return member.status(in: chunk, trace: await trace(of: member, in: chunk))
     }
 
-    /// Sends a member's state, then each change of it, until its chunk has ended for good.
+    /// Sends a member's state, then each change of it, until the end of its chunk is final.
     func follow(_ member: ArrayMember, write: Response.Write) async throws {
         var last: TaskView?
         var chunk = try await self.chunk(member.chunk)
