@@ -33,7 +33,8 @@ struct ClientLossTests {
     }
 
     @Test func `who ends the client while its node restarts ends the task`() async throws {
-        try await TestCluster.run(of: 2) { cluster in
+        // The task must outlive the restart, which can take longer than the lease of `local` on a busy machine.
+        try await TestCluster.run(of: 2, options: ["--profile", "lan"]) { cluster in
             let node = cluster.nodes[0]
             let script = "trap 'exit 7' TERM; echo up; while :; do sleep 0.05; done"
             let end = try await Program.watchClient(
