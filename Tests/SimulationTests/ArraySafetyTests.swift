@@ -130,6 +130,10 @@ import Testing
         #expect(World.run(Scenario(seed: 24, nodeCount: 5, taskCount: 200)).violation == nil)
     }
 
+    @Test func `a canceled chunk may be closed by another node while its own stores too late`() {
+        #expect(World.run(Scenario(seed: 1_817, nodeCount: 5, taskCount: 200)).violation == nil)
+    }
+
     @Test func `every counted path has a run that takes it`() {
         #expect(Set(Self.exercises.flatMap(\.paths)) == Set(ArrayActivity.allCases))
     }

@@ -10,6 +10,8 @@ package struct OutputChecker: Sendable {
         var asked: Int64?
         /// Whether an answer took so long that the node may have gone on without it.
         var wasLate = false
+        /// Whether the daemon died before an answer, and a later one asked again.
+        var wasInterrupted = false
         /// There can be several, because a restarted daemon asks again.
         var answers: Set<AttemptOutputs> = []
     }
@@ -41,6 +43,7 @@ package struct OutputChecker: Sendable {
 
     /// A node has asked for an attempt's outputs to be stored.
     package mutating func asked(_ id: ContainerID, at time: Int64) {
+        if attempts[id]?.asked != nil { attempts[id]?.wasInterrupted = true }
         attempts[id, default: Attempt()].asked = time
     }
 
@@ -97,10 +100,15 @@ package struct OutputChecker: Sendable {
     }
 
     /// Whether the attempt has reported this outcome; any node can cancel a task or declare it lost.
+    ///
+    /// A daemon that died while storing may report only after its lease has expired. By then another
+    /// node can have asked the lock to close the canceled task.
     private func isOwnOutcome(_ status: TaskStatus, of token: FencingToken) -> Bool {
         switch status.state {
         case .complete, .failed: true
-        case .canceled: status.attempts.contains { $0.token == token && $0.phase == .canceled }
+        case .canceled:
+            status.attempts.contains { $0.token == token && $0.phase == .canceled }
+                && attempts[ContainerID(task: status.id, token: token)]?.wasInterrupted != true
         case .lost, .queued, .claimed, .running: false
         }
     }
