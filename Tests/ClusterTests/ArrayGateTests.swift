@@ -81,7 +81,7 @@ import Testing
         #expect(rig.node.task(Self.id)?.state == .complete)
     }
 
-    @Test func `chunks whose results are gone for good count as lost after a long wait`() throws {
+    @Test func `chunks whose results never arrive count as lost after a long wait`() throws {
         var rig = try start(Self.array(10, parallel: 2, isLarge: true))
         let stale = rig
         for number in 0...1 { rig.finish(chunk: number) }
