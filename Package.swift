@@ -4,10 +4,7 @@ import PackageDescription
 
 /// The part of the package to build; the scripts set it (`HANDBOOK.md`, "Building and testing").
 ///
-/// - Unset: everything.
-/// - `shipped`: the programs of a node, the benchmarks, and their tests, without mutation switches.
-/// - `core`: the pure core, the simulator, and their tests. This needs no network library.
-/// - The name of a target: that target and its dependencies.
+/// Unset, it is everything. Otherwise it is the name of a target, which is built with its dependencies.
 let part = Context.environment["MAGPIE_BUILD"]
 
 /// Settings that every Swift target shares: warnings are errors, imports are internal.
@@ -20,7 +17,7 @@ let settings: [SwiftSetting] =
         .treatAllWarnings(as: .error),
         // Tests run against the optimised build that ships. The libraries do not need this.
         .unsafeFlags(["-enable-testing"]),
-    ] + (part == "shipped" ? [] : [.define("MUTATIONS")])
+    ]
 
 func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(name: name, dependencies: dependencies, swiftSettings: settings)
@@ -42,7 +39,7 @@ func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String
 {
     let flags = optimisedTests.contains(name) ? ["-Xfrontend", "-disable-llvm-optzns"] : ["-Onone"]
     return .testTarget(
-        name: name, dependencies: dependencies, exclude: exclude,
+        name: name, dependencies: dependencies + ["Mutations"], exclude: exclude,
         swiftSettings: settings + [.unsafeFlags(flags)])
 }
 
@@ -127,17 +124,20 @@ let package = Package(
         .systemLibrary(name: "Seccomp"),
         .systemLibrary(name: "Zstd"),
         .target(name: "CShims"),
+        .target(name: "MutationFlag"),
+        .target(name: "Mutations", dependencies: ["MutationFlag"], path: "Simulations/Mutations"),
         .executableTarget(name: "Launcher", linkerSettings: withoutSwiftRuntime),
         .executableTarget(name: "Guard", linkerSettings: withoutSwiftRuntime),
         .executableTarget(name: "Chunk", linkerSettings: withoutLibraries),
 
         // The pure core: no I/O, no clock, no system randomness (Tests/ArchitectureTests).
-        core("Model"),
+        core("Model", ["MutationFlag"]),
+        core("Cron", ["Model"]),
         core("CRDT"),
         core("Gossip", ["Model", "Sodium"]),
         core("Raft", ["Model"]),
         core("Lock", ["Model", "Raft"]),
-        core("Cluster", ["Model", "Gossip", "CRDT", "Raft", "Lock"]),
+        core("Cluster", ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock"]),
 
         // The surroundings of a real node.
         .target(
@@ -147,7 +147,9 @@ let package = Package(
             ], swiftSettings: settings),
         .target(
             name: "Runner",
-            dependencies: ["Model", "FileTrees", "Seccomp", "CShims"],
+            dependencies: [
+                "Model", "FileTrees", "Seccomp", "CShims", .product(name: "Yams", package: "Yams"),
+            ],
             swiftSettings: settings),
         .target(
             name: "ControlAPI", dependencies: ["Model"],
@@ -171,7 +173,7 @@ let package = Package(
             name: "Daemon",
             dependencies: [
                 "Model", "Gossip", "Cluster", "NodeIO", "Runner", "ControlAPI", "CShims", "Sodium",
-                "Secrets", "FileTrees",
+                "Secrets", "FileTrees", "Cron",
                 // Not imported, but parts of a `Node`: where one of them changes its layout, a build that
                 // goes on from an earlier one must compile the daemon, too.
                 "CRDT", "Raft", "Lock",
@@ -206,7 +208,9 @@ let package = Package(
         // The other interpreter of the core: virtual network, disk and clock.
         .target(
             name: "SimulationHarness",
-            dependencies: ["Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster"],
+            dependencies: [
+                "Model", "Cron", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "Mutations",
+            ],
             path: "Simulations/Harness", swiftSettings: settings),
         program("SimulateProgram", of: "Simulate"),
         .target(
@@ -245,6 +249,7 @@ let package = Package(
             name: "Fuzzing",
             dependencies: [
                 "Model", "Gossip", "Raft", "Lock", "Cluster", "FileTrees", "Runner", "ControlAPI",
+                "Cron",
             ],
             path: "Tests/Fuzzing", swiftSettings: settings),
         tests("FuzzTests", ["Model", "Fuzzing"], exclude: ["Corpus"]),
@@ -256,7 +261,8 @@ let package = Package(
         harness("LockHarness", ["Model", "Raft", "Lock"]),
         tests("LockTests", ["Model", "Raft", "Lock", "LockHarness"]),
         tests(
-            "ClusterTests", ["Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "LatticeLaws"]),
+            "ClusterTests",
+            ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "LatticeLaws"]),
         tests("FileTreesTests", ["Model", "FileTrees"]),
         tests("RunnerTests", ["CShims", "Model", "FileTrees", "Runner"]),
         tests("ControlAPITests", ["Model", "ControlAPI"]),
@@ -264,7 +270,7 @@ let package = Package(
             "DaemonTests",
             [
                 "Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "Daemon", "NodeIO", "Runner",
-                "ControlAPI", "Secrets", "FileTrees",
+                "ControlAPI", "Secrets", "FileTrees", "Cron",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
@@ -292,7 +298,7 @@ let package = Package(
             "SimulationTests",
             [
                 "Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "SimulationHarness",
-                "Simulate",
+                "Simulate", "Cron",
                 .product(name: "Subprocess", package: "swift-subprocess"),
                 .product(name: "SystemPackage", package: "swift-system"),
             ]),
@@ -313,15 +319,6 @@ let package = Package(
 )
 
 // MARK: Building a part
-
-/// The targets that make up the part `core`, with their dependencies.
-///
-/// All others make up the part `shipped`, so every test target is in exactly one of the two.
-let coreRoots: Set = [
-    "ModelTests", "CRDTTests", "GossipTests", "RaftTests", "LockTests", "ClusterTests",
-    "SimulationTests", "ArchitectureTests", "LatticeLaws", "SimulationHarness", "Simulate",
-    "SimulateProgram", "GossipHarness", "LockHarness",
-]
 
 /// Drops the targets, products and libraries that the targets named `roots` do not need.
 func keepOnly(_ roots: Set<String>, of package: Package) {
@@ -348,8 +345,6 @@ func keepOnly(_ roots: Set<String>, of package: Package) {
 
 switch part {
 case nil: break
-case "shipped": keepOnly(Set(package.targets.map(\.name)).subtracting(coreRoots), of: package)
-case "core": keepOnly(coreRoots, of: package)
 case "SimulationTests": keepOnly(["SimulationTests", "SimulateProgram"], of: package)
 case let target?: keepOnly([target], of: package)
 }

@@ -22,34 +22,42 @@ func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
 
 let package = Package(
     name: "magpie",
-    dependencies: [.package(url: "https://github.com/apple/swift-crypto", from: "4.5.0")],
+    dependencies: [
+        .package(url: "https://github.com/apple/swift-crypto", from: "4.5.0"),
+        .package(url: "https://github.com/jpsim/Yams", from: "6.0.0"),
+    ],
     targets: [
         .systemLibrary(name: "Zstd", path: "Core/Zstd"),
         .systemLibrary(name: "Sodium", path: "Core/Sodium"),
         .systemLibrary(name: "Seccomp", path: "Core/Seccomp"),
         .systemLibrary(name: "LibFuzzer"),
         .target(name: "CShims", path: "Core/CShims"),
-        core("Model"),
+        .target(name: "MutationFlag", path: "Core/MutationFlag"),
+        core("Model", ["MutationFlag"]),
+        core("Cron", ["Model"]),
         core("CRDT"),
         core("Gossip", ["Model", "Sodium"]),
         core("Raft", ["Model"]),
         core("Lock", ["Model", "Raft"]),
-        core("Cluster", ["Model", "Gossip", "CRDT", "Raft", "Lock"]),
+        core("Cluster", ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock"]),
         core(
             "FileTrees",
             ["Model", "Zstd", "CShims", .product(name: "Crypto", package: "swift-crypto")]),
-        core("Runner", ["Model", "FileTrees", "Seccomp", "CShims"]),
+        core(
+            "Runner",
+            ["Model", "FileTrees", "Seccomp", "CShims", .product(name: "Yams", package: "Yams")]),
         .target(
             name: "ControlAPI", dependencies: ["Model"], path: "Core/ControlAPI",
             resources: [.embedInCode("openapi.json")], swiftSettings: settings),
         .target(
             name: "SimulationHarness",
-            dependencies: ["Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster"],
+            dependencies: ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock", "Cluster"],
             path: "Harness", swiftSettings: settings),
         .target(
             name: "Fuzzing",
             dependencies: [
                 "Model", "Gossip", "Raft", "Lock", "Cluster", "FileTrees", "Runner", "ControlAPI",
+                "Cron",
             ], path: "Table", swiftSettings: settings),
         .executableTarget(
             name: "Fuzz", dependencies: ["Fuzzing", "LibFuzzer", "Model"], swiftSettings: settings,

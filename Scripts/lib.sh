@@ -58,7 +58,7 @@ wrapped_compiler() {
         draft=$(mktemp -d "$directory.XXXXXX")
         install -D "$root/Scripts/swiftc" "$draft/bin/swiftc"
         ln -s "${real%/bin}/lib" "$draft/lib"
-        # The other part's build may have been faster.
+        # Another script may have been faster.
         mv -T "$draft" "$directory" 2>/dev/null || rm -r "$draft"
     fi
     printf '%s\n' "$directory/bin/swiftc"
@@ -94,10 +94,12 @@ precompile_headers() {
     "${clang[@]}" -fpch-instantiate-templates "$headers" -o "$precompiled"
 }
 
-# build_shipped FLAGS: runs `swift build` on the programs of a node, which have no mutation switches.
-build_shipped() {
+# build FLAGS: runs `swift build` on the whole package.
+#
+# One job more than there are cores keeps them all busy while a large module holds up its dependents.
+build() {
     ! is_optimised "$@" || precompile_headers
-    MAGPIE_BUILD=shipped swift_build --package-path "$root" "$@"
+    swift_build --package-path "$root" --jobs $(($(nproc) + 1)) "$@"
 }
 
 # part_package PART: prints the directory in which a part of the package (see Package.swift) is built.
@@ -115,15 +117,6 @@ part_package() {
 # build_part PART FLAGS: runs `swift build` on a part of the package.
 build_part() {
     MAGPIE_BUILD=$1 swift_build --package-path "$(part_package "$1")" "${@:2}"
-}
-
-# link_simulator CONFIGURATION: makes the core's `simulate` appear beside the programs of a node.
-link_simulator() {
-    local target
-    target=$(basename "$(dirname "$(readlink "$(part_package core)/.build/$1")")")
-    mkdir -p "$root/.build/$target/$1"
-    [ -L "$root/.build/$1" ] || ln -s "$target/$1" "$root/.build/$1"
-    ln -sf "../../parts/core/magpie/.build/$1/simulate" "$root/.build/$1/"
 }
 
 # run_tests DIRECTORY ARGUMENTS: runs the tests that were built into DIRECTORY. Exits with 69 if none matches.

@@ -1,3 +1,5 @@
+import MutationFlag
+
 /// A known bug that a test or the simulator can switch on, to prove that the checks catch it.
 public protocol MutationSwitch: Hashable, Sendable, CaseIterable {}
 
@@ -5,13 +7,10 @@ extension Optional where Wrapped: MutationSwitch {
     /// Returns whether `mutation` is switched on.
     ///
     /// Every branch for a mutation goes through this predicate. It is constant false in shipped
-    /// programs, so the compiler removes those branches.
+    /// programs, since only the simulator and the tests link the target `Mutations`.
     @inlinable @inline(__always)
-    public func isOn(_ mutation: Wrapped) -> Bool {
-        #if MUTATIONS
-            self == mutation
-        #else
-            false
-        #endif
-    }
+    public func isOn(_ mutation: Wrapped) -> Bool { self == mutation && areMutationsLinked() }
 }
+
+@usableFromInline
+func areMutationsLinked() -> Bool { magpie_has_mutations }

@@ -170,11 +170,11 @@ package final class ContainerRunner: @unchecked Sendable {
     /// Performs a command; returns at once.
     package func perform(_ id: ContainerID, _ command: ContainerCommand) {
         // A kill must reach the unpacking of inputs, which holds the container's queue.
-        if case .create(let spec) = command, spec.files != nil { workInputs.expect(id) }
+        if case .create(let spec, _) = command, spec.files != nil { workInputs.expect(id) }
         if command == .kill { workInputs.abandon(id) }
         queue(of: id).async { [self] in
             switch command {
-            case .create(let spec): create(id, spec)
+            case .create(let spec, _): create(id, spec)
             case .start: start(id)
             case .signal(let signal): signalContainer(id, signal)
             case .stop(let signal): stop(id, signal)

@@ -8,12 +8,14 @@ struct CoreTarget: Sendable, CustomTestStringConvertible {
     var testDescription: String { name }
 
     static let all: [CoreTarget] = [
-        CoreTarget(name: "Model", mayImport: []),
+        CoreTarget(name: "Model", mayImport: ["MutationFlag"]),
+        CoreTarget(name: "Cron", mayImport: ["Model"]),
         CoreTarget(name: "CRDT", mayImport: []),
         CoreTarget(name: "Gossip", mayImport: ["Model", "Sodium"]),
         CoreTarget(name: "Raft", mayImport: ["Model"]),
         CoreTarget(name: "Lock", mayImport: ["Model", "Raft"]),
-        CoreTarget(name: "Cluster", mayImport: ["Model", "Gossip", "CRDT", "Raft", "Lock"]),
+        CoreTarget(
+            name: "Cluster", mayImport: ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock"]),
     ]
 }
 

@@ -181,7 +181,7 @@ extension NodeRig {
     /// The numbers of the chunks whose containers were asked for, in that order.
     fileprivate var createdChunks: [Int] {
         commands.compactMap {
-            if case .create(let spec) = $0.command { spec.chunk?.number } else { nil }
+            if case .create(let spec, _) = $0.command { spec.chunk?.number } else { nil }
         }
     }
 

@@ -47,7 +47,8 @@ extension FileCluster {
 
     /// The spec from which a node was asked to create a container.
     func createdSpec(of task: TaskID) -> TaskSpec? {
-        for case (let id, .create(let spec)) in machines.flatMap(\.commands) where id.task == task {
+        for case (let id, .create(let spec, _)) in machines.flatMap(\.commands)
+        where id.task == task {
             return spec
         }
         return nil

@@ -1,5 +1,6 @@
 import Cluster
 import ControlAPI
+import Cron
 import FileTrees
 import Gossip
 import Lock
@@ -12,6 +13,7 @@ package enum DecoderTable {
     /// In the order of the targets, and there of their names.
     package static let all: [ByteDecoder] =
         ModelDecoders.all + GossipDecoders.all + RaftDecoders.all + LockDecoders.all
+        + CronDecoders.all
         + ClusterDecoders.all + FileTreesDecoders.all + RunnerDecoders.all + ControlAPIDecoders.all
 
     /// The decoder of this name.

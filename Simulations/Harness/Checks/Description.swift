@@ -135,7 +135,7 @@ enum Description {
     }
 
     private static func of(_ command: ContainerCommand) -> String {
-        if case .create(let spec) = command {
+        if case .create(let spec, _) = command {
             return "create \(spec.command.joined(separator: " "))"
                 + (spec.chunk.map { ", chunk \($0.number) of \($0.array)" } ?? "")
         }

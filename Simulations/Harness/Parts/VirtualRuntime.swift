@@ -101,7 +101,7 @@ package struct VirtualRuntime: Sendable {
         _ command: ContainerCommand, _ id: ContainerID, _ refusal: ContainerEvent?
     ) -> [Step] {
         switch command {
-        case .create(let spec):
+        case .create(let spec, _):
             lastGeneration += 1
             containers[id] = Container(
                 phase: .creating, behaviour: Behaviour(of: spec),

@@ -32,12 +32,12 @@ extension World {
         if case .removeLog = command {
             machine.logs = machine.logs.filter { $0.task != id.task || $0.token > id.token }
         }
-        if case .create(let spec) = command {
+        if case .create(let spec, _) = command {
             if lacksMemory(for: spec, on: machine) { refusal = .declined("memory is in use") }
             if spec.onPartition == .rerun, !isGuarded(machine) { refusal = .vanished("no guard") }
         }
         let steps = machine.runtime.perform(command, on: id, refusal: refusal)
-        if case .create(let spec) = command {
+        if case .create(let spec, _) = command {
             checkImage(of: spec, id, on: machine)
             checkChunk(spec, id, on: machine)
             checkImports(of: spec, id, on: machine)

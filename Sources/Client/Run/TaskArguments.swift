@@ -27,6 +27,10 @@ struct TaskArguments: ParsableArguments {
     @Option(for: \.timeoutSeconds) var timeout: String?
     @Option(for: \.graceSeconds) var grace: String?
     @Option(for: \.constraints) var constraints: [String]
+    @Option(for: \.gpus) var gpus: String?
+    @Option(for: \.resources) var resources: [String]
+    @Option(for: \.priority) var priority: String?
+    @Option(for: \.notBefore) var notBefore: String?
 
     func read(into spec: inout SpecView) throws {
         try spec.set(\.name, from: name)
@@ -48,6 +52,10 @@ struct TaskArguments: ParsableArguments {
         try spec.set(\.timeoutSeconds, from: timeout)
         try spec.set(\.graceSeconds, from: grace)
         try spec.set(\.constraints, from: constraints)
+        try spec.set(\.gpus, from: gpus)
+        try spec.set(\.resources, from: resources)
+        try spec.set(\.priority, from: priority)
+        try spec.set(\.notBefore, from: notBefore)
         if tty, let size = Terminal.sizeHere { spec.terminal = size }
     }
 

@@ -10,9 +10,12 @@ struct HolderIndex: Sendable {
         var cpuMillis: UInt64 = 0
         /// Bytes of memory; wraps without harm, since what is added is subtracted again.
         var memoryBytes: UInt64 = 0
+        /// Named resources.
+        var counts = ResourceCounts()
 
         var resources: Resources {
-            Resources(cpuMillis: UInt32(clamping: cpuMillis), memoryBytes: memoryBytes)
+            Resources(
+                cpuMillis: UInt32(clamping: cpuMillis), memoryBytes: memoryBytes, counts: counts)
         }
 
         /// Counts one more task.
@@ -20,6 +23,7 @@ struct HolderIndex: Sendable {
             count += 1
             cpuMillis &+= UInt64(resources.cpuMillis)
             memoryBytes &+= resources.memoryBytes
+            counts = counts + resources.counts
         }
 
         /// Counts one task less; what was added must be subtracted once.
@@ -27,6 +31,7 @@ struct HolderIndex: Sendable {
             count -= 1
             cpuMillis &-= UInt64(resources.cpuMillis)
             memoryBytes &-= resources.memoryBytes
+            counts = counts.left(after: resources.counts)
         }
     }
 

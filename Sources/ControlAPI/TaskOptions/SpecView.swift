@@ -2,7 +2,7 @@ import Model
 
 /// A task's specification as the API takes and shows it; absent fields take their defaults.
 ///
-/// Each property but `command` and `container` has a row in `options`.
+/// Each property but `command` and `container` has a row in `options` or `queueOptions`.
 package struct SpecView: Hashable, Sendable {
     /// The program and its arguments.
     package var command: [String]
@@ -52,6 +52,14 @@ package struct SpecView: Hashable, Sendable {
     package var array: ArrayView?
     /// The tasks that must end first.
     package var dependencies: [DependencyView]?
+    /// How many GPUs the task gets.
+    package var gpus: UInt32?
+    /// `NAME=COUNT` of other countable resources.
+    package var resources: [String]?
+    /// Tasks with a higher priority start first.
+    package var priority: Int32?
+    /// The earliest start, as RFC 3339.
+    package var notBefore: String?
     /// The container's options; in JSON their keys are beside the others.
     package var container = ContainerView()
 

@@ -55,6 +55,12 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var dependencies: [DependencyStatusView]?
     /// Its place in an array, if it is a member.
     package var member: MemberView?
+    /// Who submitted it; `nil` if an earlier version took it in.
+    package var submitter: String?
+    /// Its priority; absent from a node of an earlier version.
+    package var priority: Int32?
+    /// The ID of the schedule that it is a run of.
+    package var schedule: String?
 
     static let terminalStates = ["complete", "failed", "canceled", "lost"]
 
@@ -64,6 +70,7 @@ package struct TaskView: Codable, Hashable, Sendable {
     enum CodingKeys: String, CodingKey {
         case id, state, command, node, attempt, token, submitted, started, ended, reason
         case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
+        case submitter, priority, schedule
         case exitCode = "exit_code"
         case outOfMemory = "out_of_memory"
         case cancelRequested = "cancel_requested"
@@ -115,6 +122,9 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encode(maxAttempts, forKey: .maxAttempts)
         try fields.encode(retainSeconds, forKey: .retainSeconds)
         try fields.encode(spec, forKey: .spec)
+        try fields.encode(submitter, forKey: .submitter)
+        try fields.encode(priority, forKey: .priority)
+        try fields.encodeIfPresent(schedule, forKey: .schedule)
         try fields.encodeIfPresent(outputs, forKey: .outputs)
         try fields.encodeIfPresent(array, forKey: .array)
         try fields.encodeIfPresent(dependencies, forKey: .dependencies)

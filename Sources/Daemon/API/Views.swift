@@ -27,6 +27,8 @@ extension TaskView {
         maxAttempts = task.spec.attemptsMax
         retainSeconds = task.spec.retention?.seconds
         array = ArrayProgressView(task)
+        (submitter, priority) = (task.spec.submitter, task.spec.priority)
+        schedule = task.spec.owningSchedule?.description
     }
 
     /// The same, with the outputs of a task that has ended.

@@ -58,6 +58,7 @@ extension NodeMetadata: WireCodable {
         if isEligible { fields.field(5) { $0.byte(1) } }
         if let profile { fields.field(6) { $0.string(profile.rawValue) } }
         if features > .initial { fields.field(7) { $0.varint(UInt64(features.value)) } }
+        if !capacity.counts.isEmpty { fields.field(8) { capacity.counts.encode(into: &$0) } }
         writer.blob(fields.bytes)
     }
 
@@ -84,6 +85,7 @@ extension NodeMetadata: WireCodable {
                 let name = try content.string(max: NodeMetadata.nameSizeBytesMax)
                 profile = TimingProfile(rawValue: name)
             case 7: features = FeatureLevel(try content.varint32())
+            case 8: capacity.counts = try ResourceCounts(from: &content)
             default:
                 return false
             }

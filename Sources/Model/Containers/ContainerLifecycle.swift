@@ -2,7 +2,7 @@
 package enum ContainerCommand: Hashable, Sendable {
     /// Make the container, without starting the program. Answered by `created`, `failed`,
     /// `declined`, or `vanished` when the node is to blame.
-    indirect case create(TaskSpec)
+    indirect case create(TaskSpec, devices: [Device] = [])
     /// Start the program of a created container. Answered by `started` or `failed`.
     case start
     /// Send a signal to the program's first process; ignored when it has ended.
@@ -92,6 +92,8 @@ package struct AdoptedContainer: Hashable, Sendable {
     package var ended: WallTime?
     /// Why an earlier daemon was about to end it, if one was.
     package var endCause: EndCause?
+    /// The devices that it was created with.
+    package var devices: [Device] = []
 
     /// Makes a report on a found container.
     package init(

@@ -12,8 +12,10 @@ package struct FeatureLevel: Hashable, Comparable, Sendable {
     package static let files = FeatureLevel(1)
     /// Arrays and dependencies.
     package static let arrays = FeatureLevel(2)
+    /// Schedules, delayed starts, and owners of image names.
+    package static let schedules = FeatureLevel(3)
     /// The level of this software.
-    package static let current = arrays
+    package static let current = schedules
 
     /// Makes a level.
     package init(_ value: UInt32) {

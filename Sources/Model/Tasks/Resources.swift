@@ -4,14 +4,17 @@ package struct Resources: Hashable, Sendable {
     package var cpuMillis: UInt32
     /// Bytes of memory, 0 or more.
     package var memoryBytes: UInt64
+    /// Named resources, such as GPUs.
+    package var counts: ResourceCounts
 
     /// Nothing.
     package static let zero = Resources(cpuMillis: 0, memoryBytes: 0)
 
     /// Makes an amount.
-    package init(cpuMillis: UInt32, memoryBytes: UInt64) {
+    package init(cpuMillis: UInt32, memoryBytes: UInt64, counts: ResourceCounts = .init()) {
         self.cpuMillis = cpuMillis
         self.memoryBytes = memoryBytes
+        self.counts = counts
     }
 
     /// The sum of both amounts; saturates, since amounts come from peers too.
@@ -20,19 +23,22 @@ package struct Resources: Hashable, Sendable {
         let memory = left.memoryBytes.addingReportingOverflow(right.memoryBytes)
         return Resources(
             cpuMillis: cpu.overflow ? .max : cpu.partialValue,
-            memoryBytes: memory.overflow ? .max : memory.partialValue)
+            memoryBytes: memory.overflow ? .max : memory.partialValue,
+            counts: left.counts + right.counts)
     }
 
     /// What is left of this amount when `taken` is taken from it; zero where that is more.
     package func left(after taken: Resources) -> Resources {
         Resources(
             cpuMillis: cpuMillis - min(cpuMillis, taken.cpuMillis),
-            memoryBytes: memoryBytes - min(memoryBytes, taken.memoryBytes))
+            memoryBytes: memoryBytes - min(memoryBytes, taken.memoryBytes),
+            counts: counts.left(after: taken.counts))
     }
 
     /// Tells whether this amount fits within `capacity` in every dimension.
     package func fits(within capacity: Resources) -> Bool {
         cpuMillis <= capacity.cpuMillis && memoryBytes <= capacity.memoryBytes
+            && counts.fits(within: capacity.counts)
     }
 
     /// The largest share of `capacity` that this amount takes in any dimension.
@@ -41,6 +47,8 @@ package struct Resources: Hashable, Sendable {
     package func dominantShare(of capacity: Resources) -> Double {
         let cpu = Double(cpuMillis) / Double(max(capacity.cpuMillis, 1))
         let memory = Double(memoryBytes) / Double(max(capacity.memoryBytes, 1))
-        return max(cpu, memory)
+        return counts.entries.reduce(max(cpu, memory)) {
+            max($0, Double($1.count) / Double(max(capacity.counts[$1.name], 1)))
+        }
     }
 }

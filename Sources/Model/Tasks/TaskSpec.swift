@@ -42,6 +42,14 @@ package struct TaskSpec: Hashable, Sendable {
     package var arrayRole: ArrayRole?
     /// The tasks that must end first.
     package var dependencies: [Dependency] = []
+    /// Who submitted it: a Unix user or an API token's name; `nil` if an older version took it in.
+    package var submitter: String?
+    /// Tasks with a higher priority start first; within `priorities`.
+    package var priority: Int32 = 0
+    /// It does not start before this time.
+    package var notBefore: WallTime?
+    /// What the record is to a schedule; `nil` for a task that has nothing to do with one.
+    package var scheduleRole: ScheduleRole?
     /// How its process is set up and how far it is shut in.
     package var options = ContainerOptions()
     /// Fields written by a newer version, kept as they came so that they are passed on.
@@ -70,7 +78,17 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(60, \.files, .codable),
         .optional(62, \.arrayRole, .codable),
         .list(64, \.dependencies, of: .codable, max: Dependency.countMax),
+        .optional(65, \.submitter, .text(max: submitterSizeBytesMax)),
+        .value(66, \.resources.counts, .codable, unless: { $0.isEmpty }),
+        .value(67, \.priority, .priority, unless: { $0 == 0 }),
+        .optional(68, \.notBefore, .codable),
+        .optional(70, \.scheduleRole, .codable),
     ]
+
+    /// The longest name of a submitter, in bytes.
+    package static let submitterSizeBytesMax = 256
+    /// The priorities that a task may have; the default is 0.
+    package static let priorities: ClosedRange<Int32> = -1_000...1_000
 
     private static let text = FieldFormat.text(max: textSizeBytesMax)
 
@@ -172,6 +190,16 @@ extension FieldFormat<Resources> {
         },
         read: { (reader) throws(CodecError) in
             Resources(cpuMillis: try reader.varint32(), memoryBytes: try reader.varint())
+        })
+}
+
+extension FieldFormat<Int32> {
+    fileprivate static let priority = Self(
+        write: { $1.signed(Int64($0)) },
+        read: { (reader) throws(CodecError) in
+            let priority = Int32(clamping: try reader.signed())
+            guard TaskSpec.priorities.contains(priority) else { throw .outOfBounds }
+            return priority
         })
 }
 

@@ -1,0 +1,3 @@
+#include "MutationFlag.h"
+
+const bool magpie_has_mutations = true;

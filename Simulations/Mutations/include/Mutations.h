@@ -1,0 +1,3 @@
+#pragma once
+
+// This target declares nothing. Linking it turns the mutation switches on.

@@ -1,0 +1,54 @@
+import Model
+
+/// The options that decide where in the queue a task stands, and what it waits for.
+extension SpecView {
+    static let queueOptions: [TaskOption] = [
+        TaskOption(
+            "gpus", .init("gpus", value: "count"), view: \.gpus, spec: \.gpuCount,
+            type: .count(in: 0...Quantities.resourceCountMax)
+                .converted(read: { $0 }, show: { $0 == 0 ? nil : $0 }),
+            help: "Give the task this many GPUs of its node, for its sole use."),
+        TaskOption(
+            "resources", .init("resource", value: "name=count"),
+            view: \.resources, spec: \.resources.counts, type: .resourceCounts,
+            help: "Reserve a resource that nodes offer with 'daemon start --resource': "
+                + "NAME=COUNT."),
+        TaskOption(
+            "priority", .init("priority", value: "number"),
+            view: \.priority, spec: \.priority, type: .priority,
+            help: "Start before queued tasks with a lower priority: -1000 to 1000 (default: 0). "
+                + "Only admins may go above 0."),
+        TaskOption(
+            "not_before", .init("at", value: "time"),
+            view: \.notBefore, spec: \.notBefore, type: .startTime,
+            help: "Start no earlier than this: a local time such as 22:00 or 2027-01-31T22:00, "
+                + "or a delay such as +90m.",
+            apiHelp: "Start no earlier than this time, given as RFC 3339."),
+    ]
+}
+
+extension TaskSpec {
+    fileprivate var gpuCount: UInt32 {
+        get { resources.counts[ResourceCounts.gpu] }
+        set { resources.counts[ResourceCounts.gpu] = newValue }
+    }
+}
+
+extension OptionType<Int32, Int32> {
+    fileprivate static let priority: Self = {
+        let range = TaskSpec.priorities
+        let advice = "use \(range.lowerBound) to \(range.upperBound)"
+        return Self(
+            schema: [#""type": "integer""#],
+            parse: { (values) throws(InvalidInput) in
+                guard let priority = Int32(values[0]) else {
+                    throw InvalidInput("\(values[0]) is not a whole number; \(advice)")
+                }
+                return priority
+            }, format: { [["\($0)"]] }, read: { $0 }, show: { $0 == 0 ? nil : $0 }
+        )
+        .requiring({ range.contains($0) }, else: { "\($0) is out of range; \(advice)" })
+        .documenting("minimum", Int(range.lowerBound))
+        .documenting("maximum", Int(range.upperBound))
+    }()
+}

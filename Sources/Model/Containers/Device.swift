@@ -1,0 +1,18 @@
+/// A device of a node, which one task at a time may use.
+package struct Device: Hashable, Comparable, Sendable {
+    /// The resource that it counts as, such as `gpu`.
+    package var resource: String
+    /// Its qualified name in the Container Device Interface, such as `nvidia.com/gpu=0`.
+    package var name: String
+
+    /// Describes a device.
+    package init(resource: String, name: String) {
+        self.resource = resource
+        self.name = name
+    }
+
+    /// Orders by resource, then by name.
+    package static func < (left: Device, right: Device) -> Bool {
+        (left.resource, left.name) < (right.resource, right.name)
+    }
+}

@@ -1,0 +1,58 @@
+/// What a record of the task table is to a schedule.
+package indirect enum ScheduleRole: Hashable, Sendable {
+    /// The schedule itself; it never runs.
+    case schedule(ScheduleSpec)
+    /// The run for the expression's `number`-th match, counted from 1, which falls on `due`.
+    case run(schedule: TaskID, number: UInt64, due: LocalMinute)
+    /// A run that a user has asked for.
+    case manualRun(schedule: TaskID)
+}
+
+extension TaskSpec {
+    /// The times and policies, if this is a schedule.
+    package var schedule: ScheduleSpec? {
+        get { if case .schedule(let schedule) = scheduleRole { schedule } else { nil } }
+        set { scheduleRole = newValue.map { .schedule($0) } }
+    }
+
+    /// The schedule that this is a run of.
+    package var owningSchedule: TaskID? {
+        switch scheduleRole {
+        case .run(let schedule, _, _), .manualRun(let schedule): schedule
+        case .schedule, nil: nil
+        }
+    }
+}
+
+extension ScheduleRole: WireCodable {
+    /// Writes the role's number and its content.
+    package func encode(into writer: inout ByteWriter) {
+        switch self {
+        case .schedule(let schedule):
+            writer.byte(1)
+            schedule.encode(into: &writer)
+        case .run(let schedule, let number, let due):
+            writer.byte(2)
+            schedule.encode(into: &writer)
+            writer.varint(number)
+            due.encode(into: &writer)
+        case .manualRun(let schedule):
+            writer.byte(3)
+            schedule.encode(into: &writer)
+        }
+    }
+
+    /// Reads a role.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        switch try reader.byte() {
+        case 1: self = .schedule(try ScheduleSpec(from: &reader))
+        case 2:
+            let schedule = try TaskID(from: &reader)
+            let number = try reader.varint(max: UInt64(LocalMinute.values.upperBound))
+            guard number > 0 else { throw .malformed }
+            self = .run(schedule: schedule, number: number, due: try LocalMinute(from: &reader))
+        case 3: self = .manualRun(schedule: try TaskID(from: &reader))
+        default: throw .malformed
+        }
+    }
+}

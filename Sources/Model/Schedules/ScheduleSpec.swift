@@ -1,0 +1,60 @@
+/// When a schedule's runs are due, and what happens when one cannot start on time.
+///
+/// The rest of the record's `TaskSpec`, its name included, describes each run.
+package struct ScheduleSpec: Hashable, Sendable {
+    /// What happens to a run that is due while an earlier one has not ended.
+    package enum Overlap: UInt8, Sendable, CaseIterable {
+        /// It does not start until all earlier runs are closed.
+        case forbid = 1
+        /// It starts beside them.
+        case allow = 2
+    }
+
+    /// The cron expression, as the user wrote it.
+    package var cron: String
+    /// The name of an IANA time zone.
+    package var zone: String
+    /// Whether runs may overlap.
+    package var overlap: Overlap
+    /// How late a run may start; `nil` for until the next one is due.
+    package var deadline: Duration?
+    /// Run 1 is the first match after this local time; the node sets it at submission.
+    package var start = LocalMinute(0)
+
+    /// The longest cron expression, in bytes.
+    package static let cronSizeBytesMax = 1_024
+    /// The longest name of a time zone, in bytes.
+    package static let zoneSizeBytesMax = 64
+
+    /// Describes a schedule.
+    package init(
+        cron: String, zone: String = "UTC", overlap: Overlap = .forbid, deadline: Duration? = nil
+    ) {
+        self.cron = cron
+        self.zone = zone
+        self.overlap = overlap
+        self.deadline = deadline
+    }
+}
+
+extension ScheduleSpec: WireCodable {
+    /// Writes all properties.
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(cron)
+        writer.string(zone)
+        writer.byte(overlap.rawValue)
+        writer.bool(deadline != nil)
+        if let deadline { writer.signed(deadline.nanoseconds) }
+        start.encode(into: &writer)
+    }
+
+    /// Reads all properties, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        cron = try reader.string(max: ScheduleSpec.cronSizeBytesMax)
+        zone = try reader.string(max: ScheduleSpec.zoneSizeBytesMax)
+        guard let overlap = Overlap(rawValue: try reader.byte()) else { throw .malformed }
+        self.overlap = overlap
+        deadline = try reader.bool() ? .nanoseconds(try reader.signed()) : nil
+        start = try LocalMinute(from: &reader)
+    }
+}
