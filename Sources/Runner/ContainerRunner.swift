@@ -43,6 +43,8 @@ package final class ContainerRunner: @unchecked Sendable {
         var isCreated = false
         var isStarted = false
         var hasEnded = false
+        /// Whether a missing log folder is yet to be made, rather than removed.
+        var expectsLog = false
         /// The program's process, once there is one; it may have ended before its monitor says so.
         var program: pid_t?
         /// The image that stays for it, whoever wants room.
@@ -172,7 +174,9 @@ package final class ContainerRunner: @unchecked Sendable {
         // A kill must reach the unpacking of inputs, which holds the container's queue.
         if case .create(let spec, _) = command, spec.files != nil { workInputs.expect(id) }
         if command == .kill { workInputs.abandon(id) }
-        queue(of: id).async { [self] in
+        let queue = queue(of: id)
+        if case .create = command { update(id) { $0.expectsLog = true } }
+        queue.async { [self] in
             switch command {
             case .create(let spec, _): create(id, spec)
             case .start: start(id)

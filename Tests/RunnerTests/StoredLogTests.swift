@@ -78,6 +78,19 @@ import Testing
         }
     }
 
+    @Test(.enabled(if: geteuid() == 0, "containers need root"))
+    func `a removed log does not read as an empty one`() async throws {
+        try await RunnerBench.run { bench in
+            let (id, _, _) = try await bench.complete(TaskSpec(command: ["echo", "text"]))
+            bench.settle(id, .removeLog)
+            #expect(await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero) == nil)
+            bench.settle(id, .remove)
+            // Any command makes an entry for the container while it is performed.
+            _ = bench.runner.queue(of: id)
+            #expect(await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero) == nil)
+        }
+    }
+
     @Test func `raw logs are bounded, but one without a tree stays for an hour`() {
         var generator = SystemRandomNumberGenerator()
         let task = TaskID(at: WallTime(milliseconds: 1), using: &generator)

@@ -258,8 +258,8 @@ extension ContainerRunner {
 
     func removeLog(_ id: ContainerID) {
         for earlier in retainedLogs.remove(upTo: id) { perform(earlier, .removeLog) }
-        Files.remove(ContainerPaths(id, configuration).log)
-        endedLogs.forget(id)
+        update(id) { $0.expectsLog = false }
+        endedLogs.remove(id)
         workFolders.discard(upTo: id)
         if entry(id)?.isCreated == false { forget(id) }
         logChanges.forget(id)

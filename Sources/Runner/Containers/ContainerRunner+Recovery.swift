@@ -55,6 +55,7 @@ extension ContainerRunner {
         let process = Files.text(paths.pidFile).flatMap { pid_t($0) }
         update(id) {
             $0.isCreated = true
+            $0.expectsLog = true
             $0.isStarted = wasStarted
             $0.program = process
             $0.guardLife = life
@@ -99,6 +100,7 @@ extension ContainerRunner {
         guard let code = Files.text(paths.exitFile).flatMap({ Int32($0) }) else { return nil }
         update(paths.id) {
             $0.isCreated = true
+            $0.expectsLog = true
             $0.hasEnded = true
         }
         // The guard would have done it, but may have died before the program.

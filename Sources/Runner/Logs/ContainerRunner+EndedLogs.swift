@@ -48,7 +48,7 @@ extension ContainerRunner {
         }
         for id in deleted {
             retainedLogs.forget(id)
-            // A late command may have made an entry, which would pass for a log that is yet to come.
+            // A late command may have made an entry, which nothing else would remove.
             if entry(id)?.isCreated == false { forget(id) }
             lock.withLock { logFollowers.forget(id) }
         }

@@ -41,8 +41,8 @@ extension ContainerRunner {
     private func readLogOnce(_ id: ContainerID, from start: LogStart) -> LogChunk? {
         let directory = ContainerPaths(id, configuration).log
         let chunk = LogReader(directory: directory).read(from: start, isOver: isOver(id))
-        // Checked afterwards, since it may expire meanwhile. One that is being made will have a log.
-        if Files.isDirectory(directory) || entry(id) != nil { return chunk }
+        // Checked afterwards, since it may be removed meanwhile. One that is being made will have a log.
+        if Files.isDirectory(directory) || entry(id)?.expectsLog == true { return chunk }
         guard endedLogs.wasEmpty(id) else { return nil }
         return LogChunk(entries: [], begin: .beginning, next: .beginning, isEnd: true)
     }

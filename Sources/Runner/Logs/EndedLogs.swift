@@ -38,8 +38,9 @@ final class EndedLogs: Sendable {
         }
     }
 
-    /// A log was removed with its task.
-    func forget(_ id: ContainerID) {
+    /// Deletes a log whose task is gone.
+    func remove(_ id: ContainerID) {
+        delete(ContainerPaths(id, configuration).log)
         expiry.withLock { $0.remove(id) }
         empty.remove(upTo: id)
     }
