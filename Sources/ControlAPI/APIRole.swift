@@ -1,20 +1,14 @@
-/// What the holder of an API token may do; each role may do what those before it may.
-package enum APIRole: String, Codable, CaseIterable, Comparable, Sendable {
+/// What a caller of the API may do.
+///
+/// The roles are not a ladder: `read` sees every task's output and starts nothing, while `user`
+/// starts tasks and sees only its own output.
+package enum APIRole: String, Codable, CaseIterable, Sendable {
     /// See tasks with their specs and output, nodes, events and metrics.
     case read
-    /// Run, call, signal and cancel tasks, and bring in images.
+    /// Submit tasks, see the queue, and act on its own tasks and image names.
+    case user
+    /// All of `read`; also submit tasks, act on anybody's, and add or replace images.
     case submit
-    /// Change the cluster: tokens, nodes, the lock, names of images.
+    /// Everything, including tokens, nodes, the lock, and priorities above the default.
     case admin
-
-    /// Orders by what they may do.
-    package static func < (left: APIRole, right: APIRole) -> Bool { left.rank < right.rank }
-
-    private var rank: Int {
-        switch self {
-        case .read: 1
-        case .submit: 2
-        case .admin: 3
-        }
-    }
 }

@@ -36,13 +36,13 @@ struct APIAccessTests {
             // What ends the node, or never ends by itself, is asked by those who may not alone.
             let endless = [APIPaths.events, APIPaths.leave, APIPaths.lockRecovery]
             for route in APIServer.routes {
-                for role in APIRole.allCases {
-                    let isAllowed = route.least.map { role >= $0 } ?? true
+                for role in APIRole.allCases where role != .user {
+                    let isAllowed = route.rule.roles?.contains(role) ?? true
                     if isAllowed, endless.contains(route.path) { continue }
                     let answer = try await APIAccessTests.ask(api, route, token: tokens[role])
                     let isRefused = [401, 403].contains(answer.status)
                     #expect(isRefused == !isAllowed, "\(route.method) \(route.path) as \(role)")
-                    if isRefused, let least = route.least {
+                    if isRefused, let least = route.rule.roles?.first(where: { $0 != .user }) {
                         #expect(
                             answer.error?.message.contains("the role \(least.rawValue)") == true)
                     }
@@ -57,7 +57,7 @@ struct APIAccessTests {
         try await TestAPI.run(isSecure: true) { api in
             for route in APIServer.routes {
                 let answer = try await APIAccessTests.ask(api, route, token: nil)
-                guard route.least != nil else {
+                guard route.rule.roles != nil else {
                     #expect(answer.status == 200, "\(route.path)")
                     continue
                 }

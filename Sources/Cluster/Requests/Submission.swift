@@ -24,7 +24,9 @@ struct Submission: Sendable {
             throw refusal
         }
         self.task = task
-        let resolved = try Submission.resolvingImage(of: requested, known: known, catalog)
+        var resolved = try Submission.resolvingImage(of: requested, known: known, catalog)
+        // A repeat may come under another token, and older nodes record no submitter.
+        if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
         spec = try resolved.resolvingParents(as: task, known: known, table)
         try Submission.validateArray(spec)
         try Submission.validate(spec)

@@ -10,18 +10,18 @@ struct APIRoute: Sendable {
     let method: HTTPRequest.Method
     /// The path as OpenAPI and the router write it, such as `/v1/tasks/{id}`.
     let path: String
-    /// What who asks must be allowed at least; `nil` when anybody may ask.
-    let least: APIRole?
+    /// Who may use it.
+    let rule: AccessRule
     /// Answers; the last argument is what stands in the place of `{id}`.
     let answer: @Sendable (APIServer, Request, String) async throws -> Response
 
     init(
-        _ method: HTTPRequest.Method, _ path: String, _ least: APIRole?,
+        _ method: HTTPRequest.Method, _ path: String, _ rule: AccessRule,
         _ answer: @escaping @Sendable (APIServer, Request, String) async throws -> Response
     ) {
         self.method = method
         self.path = path
-        self.least = least
+        self.rule = rule
         self.answer = answer
     }
 
@@ -41,35 +41,41 @@ extension APIServer {
         + accessRoutes
 
     private static let taskRoutes = [
-        APIRoute(.get, APIPaths.tasks, .read) { server, request, _ in
+        APIRoute(.get, APIPaths.tasks, .everyRole) { server, request, _ in
             try await server.list(request)
         },
         APIRoute(.post, APIPaths.tasks, .submit) { server, request, _ in
             try await server.submit(request)
         },
         APIRoute(.get, APIPaths.task("{id}"), .read) { try await $0.status($1, $2) },
-        APIRoute(.get, APIPaths.task("{id}") + "/why", .read) { server, _, id in
+        APIRoute(.get, APIPaths.task("{id}") + "/why", .everyRole) { server, _, id in
             try await server.why(id)
         },
-        APIRoute(.get, APIPaths.task("{id}") + "/stats", .read) { server, _, id in
+        APIRoute(.get, APIPaths.task("{id}") + "/stats", .readOwnTask) { server, _, id in
             try await server.stats(id)
         },
-        APIRoute(.get, APIPaths.task("{id}") + "/logs", .read) { try await $0.logs($1, $2) },
+        APIRoute(.get, APIPaths.task("{id}") + "/logs", .readOwnTask) { try await $0.logs($1, $2) },
         APIRoute(.get, APIPaths.task("{id}") + "/events", .read) { server, _, id in
             try await server.events(of: id)
         },
-        APIRoute(.post, APIPaths.task("{id}") + "/cancel", .submit) { server, _, id in
+        APIRoute(.post, APIPaths.task("{id}") + "/cancel", .changeOwnTask) { server, _, id in
             try await server.cancel(id)
         },
         APIRoute(.post, APIPaths.bulkCancel, .submit) { server, request, _ in
             try await server.cancelMatching(request)
         },
-        APIRoute(.post, APIPaths.task("{id}") + "/retry", .submit) { try await $0.retry($1, $2) },
-        APIRoute(.post, APIPaths.task("{id}") + "/exec", .submit) { try await $0.exec($1, $2) },
-        APIRoute(.post, APIPaths.task("{id}") + "/attach", .submit) { try await $0.attach($1, $2) },
+        APIRoute(.post, APIPaths.task("{id}") + "/retry", .changeOwnTask) {
+            try await $0.retry($1, $2)
+        },
+        APIRoute(.post, APIPaths.task("{id}") + "/exec", .changeOwnTask) {
+            try await $0.exec($1, $2)
+        },
+        APIRoute(.post, APIPaths.task("{id}") + "/attach", .changeOwnTask) {
+            try await $0.attach($1, $2)
+        },
         APIRoute(.post, APIPaths.call("{id}") + "/input", .submit) { try await $0.input($1, $2) },
         APIRoute(.post, APIPaths.call("{id}") + "/resize", .submit) { try await $0.resize($1, $2) },
-        APIRoute(.post, APIPaths.task("{id}") + "/signal", .submit) { server, request, id in
+        APIRoute(.post, APIPaths.task("{id}") + "/signal", .changeOwnTask) { server, request, id in
             let task = try await server.container(id, for: .signal)
             let body: SignalRequest = try await server.decode(request)
             return try await server.accepted(.signal(task, body.signal))
@@ -77,7 +83,7 @@ extension APIServer {
     ]
 
     private static let clusterRoutes = [
-        APIRoute(.get, APIPaths.nodes, .read) { server, _, _ in
+        APIRoute(.get, APIPaths.nodes, .everyRole) { server, _, _ in
             let nodes = try await server.driver.read { $0.nodes(at: NodeDriver.now) }
             return try server.json(nodes.map(NodeView.init))
         },
@@ -108,12 +114,12 @@ extension APIServer {
 
     private static let operatorRoutes = [
         APIRoute(.get, APIPaths.metrics, .read) { server, _, _ in try await server.metrics() },
-        APIRoute(.get, APIPaths.health, nil) { _, _, _ in plain("ok\n") },
-        APIRoute(.get, APIPaths.readiness, nil) { server, _, _ in
+        APIRoute(.get, APIPaths.health, .anyone) { _, _, _ in plain("ok\n") },
+        APIRoute(.get, APIPaths.readiness, .anyone) { server, _, _ in
             if let hindrance = try await server.driver.read({ $0.hindrance }) { throw hindrance }
             return plain("ready\n")
         },
-        APIRoute(.get, APIPaths.description, nil) { _, _, _ in
+        APIRoute(.get, APIPaths.description, .anyone) { _, _, _ in
             Response(
                 status: .ok, headers: [.contentType: "application/json"],
                 body: ResponseBody(byteBuffer: ByteBuffer(bytes: APIDescription.openAPI)))

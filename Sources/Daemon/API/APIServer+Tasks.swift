@@ -18,8 +18,9 @@ extension APIServer {
 
     /// Takes a task in, and answers with `notices` before those of the node.
     func submit(
-        _ spec: TaskSpec, id: TaskID?, ack: String?, notices: [String] = []
+        _ requested: TaskSpec, id: TaskID?, ack: String?, notices: [String] = []
     ) async throws -> Response {
+        let spec = try await authorized(requested)
         let reply = try await ask(.submit(spec, id: id, ack: try ackLevel(ack)))
         guard case .submitted(let task, let copies) = reply,
             let status = try await driver.read({ $0.task(task) })

@@ -25,8 +25,8 @@ struct APIServer: Sendable {
     let relay: TreeRelay
     /// The connection of the request that is being answered.
     var connection: (any NIOCore.Channel)?
-    /// What who asks may do; `nil` where anybody may ask.
-    var caller: AccessView?
+    /// Who sent the request that is being answered.
+    var caller = Caller.anonymous
     /// Where the node's API speaks TLS, and with which certificate.
     var tls: (address: String, fingerprint: String)?
 
@@ -91,10 +91,12 @@ struct APIServer: Sendable {
             router.on(RouterPath(route.path), method: route.method) { request, context in
                 var server = self
                 server.connection = context.connection
-                server.caller = try listener.admit(
-                    request, from: context.source, needs: route.least, tokens)
-                return try await route.answer(
-                    server, request, context.parameters.get("id") ?? "")
+                if route.rule.roles != nil {
+                    server.caller = try await listener.caller(of: request, context, tokens)
+                }
+                let id = try await route.rule.authorize(
+                    context.parameters.get("id") ?? "", on: server)
+                return try await route.answer(server, request, id)
             }
         }
         return router

@@ -95,6 +95,7 @@ struct TaskRetry: Sendable {
     func isRepeated(by stored: TaskSpec) -> Bool {
         var stored = stored
         stored.dependencies = spec.dependencies
+        (stored.submitter, stored.account) = (spec.submitter, spec.account)
         return stored == spec
     }
 }

@@ -4,6 +4,7 @@ import Hummingbird
 import Model
 import NIOCore
 import NodeIO
+import Runner
 
 /// The kind of socket on which requests arrive, which decides how they are authorized.
 enum APIListener: Sendable {
@@ -15,18 +16,22 @@ enum APIListener: Sendable {
     /// TLS: a request has the role of its token.
     case tls(APICertificate)
 
-    /// Rejects a request that needs a higher role than its sender has.
-    ///
-    /// - Returns: The sender's role and token; `nil` for a route that needs no role.
-    func admit(
-        _ request: Request, from source: PeerAddress?, needs role: APIRole?,
-        _ service: APITokenService
-    ) throws(AccessDenied) -> AccessView? {
-        guard case .tls = self else { return AccessView(role: .admin) }
-        guard let role else { return nil }
-        let record = try service.holder(request.headers[.authorization], from: source)
-        guard record.role >= role else { throw .tooLittle(record, needs: role) }
-        return AccessView(role: record.role, token: record.name, expires: "\(record.expiry)")
+    /// Finds out who sent a request, but not whether it is allowed.
+    func caller(
+        of request: Request, _ context: APIContext, _ tokens: APITokenService
+    ) async throws -> Caller {
+        switch self {
+        case .openLoopback:
+            return .loopback
+        case .tls:
+            let record = try tokens.holder(request.headers[.authorization], from: context.source)
+            return Caller(name: record.name, role: record.role, token: record)
+        case .socket:
+            let peer = try await context.peer()
+            // In a rootless daemon's namespace its own user is 0; only root can also open the socket.
+            let user = RootlessUser.current.map { peer.user == 0 ? $0.hostUser : 0 } ?? peer.user
+            return Caller(name: try await UserDatabase.name(ofUser: user), role: .admin)
+        }
     }
 }
 
@@ -42,5 +47,17 @@ struct APIContext: RequestContext {
         coreContext = .init(source: source)
         connection = source.channel
         self.source = source.channel.remoteAddress.flatMap { PeerAddress($0)?.source }
+    }
+
+    /// The process at the other end of a local socket.
+    func peer() async throws -> PeerCredentials {
+        let peer = try await connection.eventLoop.submit { [connection] in
+            PeerCredentials.read(from: connection)
+        }.get()
+        guard let peer else {
+            throw AccessDenied.forbidden(
+                "could not identify the user of this connection; try again")
+        }
+        return peer
     }
 }

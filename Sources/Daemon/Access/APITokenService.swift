@@ -41,15 +41,21 @@ final class APITokenService: Sendable {
 
     /// Makes a token; it is on disk when this returns.
     func make(
-        _ role: APIRole, lifetime: Duration
+        _ role: APIRole, name: String? = nil, lifetime: Duration
     ) throws -> (text: String, record: APITokenRecord) {
         guard lifetime > .zero, lifetime <= APITokenService.lifetimeMax else {
             throw Refusal(.invalid, "a token's lifetime must be between one second and ten years")
         }
+        guard name.map(APITokenStore.isName) != false else {
+            throw Refusal(
+                .invalid,
+                "a token's name must be 1 to \(APITokenStore.nameSizeBytesMax) letters, digits or "
+                    + "_ . - @, and start with a letter, a digit or _")
+        }
         let now = NodeDriver.wallTime
         let secret = (0..<APITokenStore.secretSizeBytes).map { _ in UInt8.random(in: 0...255) }
         return try change { store throws(APITokenStore.Failure) in
-            try store.make(role, until: now + lifetime, secret: secret, at: now)
+            try store.make(role, name: name, until: now + lifetime, secret: secret, at: now)
         }
     }
 
@@ -89,7 +95,7 @@ final class APITokenService: Sendable {
         case .unknown:
             Refusal(.notFound, "no such token on this node; see 'daemon api-token list'")
         case .ambiguous:
-            Refusal(.conflict, "several tokens match this prefix; use more of the name")
+            Refusal(.conflict, "several tokens match this prefix; use more of the ID")
         }
     }
 

@@ -4,7 +4,7 @@ import Model
 
 /// A token for the API that this node has made, without its secret.
 struct APITokenRecord: Codable, Hashable, Sendable {
-    /// What people call it by: the beginning of its hash.
+    /// The submitter that its holder acts as: the name that it was given, or else its ID.
     var name: String
     var role: APIRole
     /// The hash of the token's text, as hexadecimal digits.
@@ -15,6 +15,8 @@ struct APITokenRecord: Codable, Hashable, Sendable {
     var expiresAt: Int64
     var isRevoked = false
 
+    /// The beginning of its hash, which tells it from other tokens of the same name.
+    var id: String { String(hash.prefix(APITokenStore.idCount)) }
     var expiry: WallTime { WallTime(milliseconds: expiresAt) }
 }
 
@@ -28,8 +30,10 @@ struct APITokenStore: Codable, Hashable, Sendable {
     static let prefix = "mga1-"
     /// How many random bytes a token holds.
     static let secretSizeBytes = 32
-    /// How many digits name a token.
-    private static let nameCount = 12
+    /// How many digits a token's ID has.
+    static let idCount = 12
+    /// The longest name of a token, in bytes.
+    static let nameSizeBytesMax = 64
 
     /// What a presented token is.
     enum Verdict: Equatable {
@@ -45,12 +49,22 @@ struct APITokenStore: Codable, Hashable, Sendable {
         case ambiguous
     }
 
+    /// Whether a token may have this name; it allows the usual names of Unix users.
+    static func isName(_ text: String) -> Bool {
+        func isPlain(_ character: Character) -> Bool {
+            character.isASCII && (character.isLetter || character.isNumber || character == "_")
+        }
+        return text.utf8.count <= nameSizeBytesMax && text.first.map(isPlain) == true
+            && text.allSatisfy { isPlain($0) || ".-@".contains($0) }
+    }
+
     /// Keeps a new token, made of `secretSizeBytes` random bytes; those that have expired go, and
     /// when there is no room the oldest that was taken back.
     ///
     /// Its text is kept nowhere.
     mutating func make(
-        _ role: APIRole, until expiry: WallTime, secret: [UInt8], at now: WallTime
+        _ role: APIRole, name: String? = nil, until expiry: WallTime, secret: [UInt8],
+        at now: WallTime
     ) throws(Failure) -> (text: String, record: APITokenRecord) {
         precondition(secret.count == APITokenStore.secretSizeBytes, "a token has 32 random bytes")
         records.removeAll { $0.expiry <= now }
@@ -63,15 +77,18 @@ struct APITokenStore: Codable, Hashable, Sendable {
         let text = APITokenStore.prefix + APITokenStore.hexadecimal(secret)
         let hash = APITokenStore.hash(of: text)
         let record = APITokenRecord(
-            name: String(hash.prefix(APITokenStore.nameCount)), role: role, hash: hash,
+            name: name ?? String(hash.prefix(APITokenStore.idCount)), role: role, hash: hash,
             expiresAt: expiry.milliseconds)
         records.append(record)
         return (text, record)
     }
 
-    /// Takes back a token, by its name or the beginning of it.
+    /// Revokes all tokens of a name, or else the one whose ID begins so.
     mutating func revoke(_ name: String) throws(Failure) {
-        let found = records.indices.filter { records[$0].name.hasPrefix(name) }
+        let named = records.indices.filter { records[$0].name == name }
+        for index in named { records[index].isRevoked = true }
+        guard named.isEmpty else { return }
+        let found = records.indices.filter { records[$0].id.hasPrefix(name.lowercased()) }
         guard let first = found.first, !name.isEmpty else { throw .unknown }
         guard found.count == 1 else { throw .ambiguous }
         records[first].isRevoked = true

@@ -28,12 +28,26 @@ struct AccessDenied: Error {
         status: .tooManyRequests, code: "overloaded",
         message: "too many invalid tokens from this address; try again in a minute")
 
-    static func tooLittle(_ record: APITokenRecord, needs role: APIRole) -> AccessDenied {
-        AccessDenied(
-            status: .forbidden, code: "forbidden",
-            message:
-                "this request requires the role \(role.rawValue), but token \(record.name) has "
-                + "the role \(record.role.rawValue); create one with 'daemon api-token "
-                + "--role \(role.rawValue)'")
+    static func forbidden(_ message: String) -> AccessDenied {
+        AccessDenied(status: .forbidden, code: "forbidden", message: message)
+    }
+
+    static func wrongRole(_ caller: Caller, needs roles: [APIRole]) -> AccessDenied {
+        let role = (roles.first { $0 != .user } ?? .admin).rawValue
+        let subject = caller.token == nil ? caller.name : "token \(caller.name)"
+        let remedy =
+            caller.isRestricted
+            ? "ask an administrator" : "create one with 'daemon api-token --role \(role)'"
+        return forbidden(
+            "this request requires the role \(role), but \(subject) has the role "
+                + "\(caller.role.rawValue); \(remedy)")
+    }
+
+    static func notOwner(_ caller: Caller, of owned: Owned) -> AccessDenied {
+        forbidden(
+            "\(owned.description) "
+                + (owned.owner.map { "belongs to \($0)" } ?? "has no recorded owner")
+                + ", and \(caller.name) has the role user, which is limited to its own; ask "
+                + (owned.owner == nil ? "an administrator" : "the owner or an administrator"))
     }
 }

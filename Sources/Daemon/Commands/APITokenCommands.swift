@@ -16,7 +16,8 @@ struct APITokenCommand: ParsableCommand {
 
             Each token has one role:
               read    View tasks with their specs and output, nodes and events.
-              submit  Also run, signal and cancel tasks, exec in them and attach to them.
+              user    Run tasks, view the queue, and act on its own tasks only.
+              submit  View everything; run, signal and cancel any task, and exec in it.
               admin   Do everything.
 
             Without a subcommand, 'daemon api-token' runs 'daemon api-token make'.
@@ -32,20 +33,27 @@ struct APITokenCommand: ParsableCommand {
                 The token goes to standard output. It is shown once; the node stores only its hash. \
                 Its name and the matching 'client login' command go to standard error.
 
-                Example:
+                Examples:
                   daemon api-token make --role submit --ttl 90d
+                  daemon api-token make --role user --name alice
                 """)
 
         @OptionGroup var directory: DataDirectoryOption
         @Option(help: "Role that the token grants.") var role: APIRole
         @Option(help: ArgumentHelp("Token lifetime, such as 24h or 90d.", valueName: "duration"))
         var ttl = "30d"
+        @Option(
+            help: """
+                Submitter that the token acts as. A token named alice owns the same tasks as the \
+                Unix user alice. (default: the token's ID)
+                """)
+        var name: String?
 
         func run() async throws {
-            let made = try await directory.api.apiToken(role, lifetime: ttl)
+            let made = try await directory.api.apiToken(role, name: name, lifetime: ttl)
             StandardError.line(
                 "token \(made.name), role \(role.rawValue), valid for \(ttl); revoke it with: "
-                    + "daemon api-token revoke \(made.name)")
+                    + "daemon api-token revoke \(made.id ?? made.name)")
             if let address = made.address, let fingerprint = made.fingerprint {
                 StandardError.line(
                     "log in with: client login \(address) --fingerprint \(fingerprint)")
@@ -62,18 +70,22 @@ struct APITokenCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
             abstract: "List this node's unexpired API tokens.",
-            discussion: "Shows each token's name, expiry time, role and state, but not its secret.")
+            discussion: "Shows each token's name, expiry, role, state and ID, but not its secret.")
 
         @OptionGroup var directory: DataDirectoryOption
 
         func run() async throws {
-            print(TokenCommand.row("NAME", "EXPIRES", "ROLE", "STATE"))
-            for token in try await directory.api.apiTokens() {
-                print(
-                    TokenCommand.row(
-                        token.name, ClockZone.local.text(token.expires), token.role.rawValue,
-                        token.revoked ? "revoked" : "good"))
-            }
+            let tokens = try await directory.api.apiTokens()
+            let rows =
+                [["NAME", "EXPIRES", "ROLE", "STATE", "ID"]]
+                + tokens.map {
+                    [
+                        $0.name, ClockZone.local.text($0.expires), $0.role.rawValue,
+                        $0.revoked ? "revoked" : "good", $0.id ?? $0.name,
+                    ]
+                }
+            let nameWidth = tokens.map { $0.name.count + 2 }.reduce(14, max)
+            for row in rows { print(TokenCommand.row(row, widths: [nameWidth, 26, 12, 9, 0])) }
         }
     }
 
@@ -84,17 +96,17 @@ struct APITokenCommand: ParsableCommand {
             discussion: "New requests with the token are rejected. Requests in progress continue.")
 
         @OptionGroup var directory: DataDirectoryOption
-        @Argument(help: "Token name from 'daemon api-token list', or a unique prefix.")
+        @Argument(
+            help: "A name, to revoke all its tokens; or a token's ID or a unique prefix of it.")
         var name: String
 
         func run() async throws {
-            guard !name.isEmpty, name.allSatisfy(\.isHexDigit) else {
+            guard APITokenStore.isName(name) else {
                 throw StartFailure(
                     "api-token revoke: \(name.debugDescription) is not a token name; see "
                         + "'daemon api-token list'")
             }
-            try await directory.api.revokeAPIToken(
-                name.lowercased())
+            try await directory.api.revokeAPIToken(name)
         }
     }
 }

@@ -37,8 +37,11 @@ struct LocalAPI {
     // MARK: API tokens
 
     /// Creates an API token.
-    func apiToken(_ role: APIRole, lifetime: String) async throws -> APITokenView {
-        let body = APITokenRequest(role: role, lifetimeSeconds: try LocalAPI.seconds(lifetime))
+    func apiToken(_ role: APIRole, name: String? = nil, lifetime: String) async throws
+        -> APITokenView
+    {
+        let body = APITokenRequest(
+            role: role, lifetimeSeconds: try LocalAPI.seconds(lifetime), name: name)
         return try decode(await send(.POST, APIPaths.apiTokens, JSONEncoder().encode(body)))
     }
 

@@ -112,8 +112,10 @@ struct TokenCommand: ParsableCommand {
         return token.usesMax.map { token.uses >= $0 } ?? false ? "used up" : "good"
     }
 
-    static func row(_ columns: String...) -> String {
-        zip(columns, [14, 26, 12, 0]).map { text, width in
+    static func row(_ columns: String...) -> String { row(columns, widths: [14, 26, 12, 0]) }
+
+    static func row(_ columns: [String], widths: [Int]) -> String {
+        zip(columns, widths).map { text, width in
             text + String(repeating: " ", count: max(0, width - text.count))
         }.joined()
     }

@@ -47,6 +47,7 @@ package enum ModelDecoders {
         // What is not said has its default, which is written.
         ByteDecoder(TaskSpec.self, .settled),
         ByteDecoder(TerminalSize.self),
+        ByteDecoder(UnixAccount.self),
         ByteDecoder(UsageSample.self),
         ByteDecoder(WallTime.self),
         ByteDecoder(text: "Model.AttemptOutputs, text") { reason in

@@ -44,6 +44,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var dependencies: [Dependency] = []
     /// Who submitted it: a Unix user or an API token's name; `nil` if an older version took it in.
     package var submitter: String?
+    /// The Unix user that it must run as, whatever its options say; the submitting node sets it.
+    package var account: UnixAccount?
     /// Tasks with a higher priority start first; within `priorities`.
     package var priority: Int32 = 0
     /// It does not start before this time.
@@ -83,6 +85,7 @@ package struct TaskSpec: Hashable, Sendable {
         .value(67, \.priority, .priority, unless: { $0 == 0 }),
         .optional(68, \.notBefore, .codable),
         .optional(70, \.scheduleRole, .codable),
+        .optional(72, \.account, .codable),
     ]
 
     /// The longest name of a submitter, in bytes.

@@ -28,6 +28,9 @@ package struct RootlessUser: Hashable, Sendable {
             users: users, groups: UserMap(text: Files.text("/proc/self/gid_map") ?? ""))
     }()
 
+    /// The daemon's user ID outside its namespace.
+    package var hostUser: UInt32 { UInt32(clamping: users.ranges.first?.outside ?? 0) }
+
     /// Whether tasks can have other users than root.
     package var hasOtherUsers: Bool { users.count > 1 && groups.count > 1 }
 

@@ -1,0 +1,75 @@
+import Glibc
+import Model
+import NIOPosix
+import Synchronization
+
+/// Looks up this machine's users and groups, which may come from a slow directory service.
+enum UserDatabase {
+    private static let names = Mutex<[UInt32: (name: String, expiry: Instant)]>([:])
+
+    /// How long a user's name is remembered.
+    private static let nameLifetime: Duration = .seconds(10)
+    /// How many names are remembered.
+    private static let namesMax = 4_096
+    /// The largest entry, in bytes; a group's lists all its members.
+    private static let entrySizeBytesMax = 16 << 20
+
+    /// A user's name, or its number if it has none.
+    static func name(ofUser user: UInt32) async throws -> String {
+        if let known = names.withLock({ $0[user] }), known.expiry > NodeDriver.now {
+            return known.name
+        }
+        let found = try await NIOThreadPool.singleton.runIfActive {
+            entry(passwd(), { getpwuid_r(user, $0, $1, $2, $3) }) { String(cString: $0.pw_name) }
+        }
+        let name =
+            found.flatMap { $0.utf8.count <= TaskSpec.submitterSizeBytesMax ? $0 : nil }
+            ?? "\(user)"
+        names.withLock { names in
+            if names.count >= namesMax { names.removeAll() }
+            names[user] = (name, NodeDriver.now + nameLifetime)
+        }
+        return name
+    }
+
+    /// The IDs that a user gets at login; `nil` if there is no user of that name.
+    static func account(named name: String) async throws -> UnixAccount? {
+        try await NIOThreadPool.singleton.runIfActive {
+            let ids = entry(passwd(), { getpwnam_r(name, $0, $1, $2, $3) }) {
+                (user: $0.pw_uid, group: $0.pw_gid)
+            }
+            guard let ids else { return nil }
+            var groups = [gid_t](repeating: 0, count: PeerCredentials.groupsMax)
+            var count = Int32(groups.count)
+            if getgrouplist(name, ids.group, &groups, &count) < 0 { count = 0 }
+            return UnixAccount(
+                user: ids.user, group: ids.group, otherGroups: Array(groups.prefix(Int(count))))
+        }
+    }
+
+    /// The ID of a group; `nil` if there is none of that name. It may block.
+    static func group(named name: String) -> UInt32? {
+        entry(Glibc.group(), { getgrnam_r(name, $0, $1, $2, $3) }) { $0.gr_gid }
+    }
+
+    /// Calls a `get…_r` function with ever larger buffers, and reads the entry while they live.
+    private static func entry<Entry, Value>(
+        _ empty: Entry,
+        _ find: (
+            UnsafeMutablePointer<Entry>, UnsafeMutablePointer<CChar>, Int,
+            UnsafeMutablePointer<UnsafeMutablePointer<Entry>?>
+        ) -> Int32, read: (Entry) -> Value
+    ) -> Value? {
+        var sizeBytes = 4_096
+        while sizeBytes <= entrySizeBytesMax {
+            let buffer = UnsafeMutablePointer<CChar>.allocate(capacity: sizeBytes)
+            defer { buffer.deallocate() }
+            var entry = empty
+            var result: UnsafeMutablePointer<Entry>?
+            let status = find(&entry, buffer, sizeBytes, &result)
+            guard status == ERANGE else { return result == nil ? nil : read(entry) }
+            sizeBytes *= 4
+        }
+        return nil
+    }
+}
