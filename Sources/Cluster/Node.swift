@@ -88,7 +88,7 @@ package struct Node: Sendable {
         lifecycle = Lifecycle(configuration: configuration, isBootstrapping: origin.isFounding)
         admin = ClusterAdmin(nodeName: configuration.name)
         warnings = OperatorWarnings(node: id, configuration: configuration, isCopy: isCopy)
-        clock = NodeClock(boot.wallTime, at: now)
+        clock = NodeClock(boot.wallTime, configuration, at: now)
         queryCounter = QueryCounter(using: &random)
         trees = TreeService(node: id, configuration, table, counter: queryCounter)
         features = FeatureGate(level: configuration.features, restored: boot.image)
@@ -181,6 +181,7 @@ package struct Node: Sendable {
         while let timer = clock.popExpired(at: now) {
             perform(expired(timer, at: now), at: now, emit: emit)
         }
+        if isDue(clock.agreement.nextStep) { checkClocks(at: now, emit: emit) }
         if isDue(scheduler.stealer.nextPass) { scheduler.wake() }
         arrays.deadlineReached(at: now)
     }

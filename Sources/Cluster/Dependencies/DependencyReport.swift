@@ -1,6 +1,6 @@
 import Model
 
-/// Tells users what a task's dependencies have come to.
+/// Tells users what a task's dependencies have come to, and for which time it waits.
 struct DependencyReport {
     /// How many parents a sentence names.
     private static let namesMax = 4
@@ -9,11 +9,12 @@ struct DependencyReport {
     let gate: StartGate
     let arrays: TaskArrays
     let table: TableReplica
+    /// Why this node takes no time as reached, if it knows that its clock differs from others.
+    let clockProblem: String?
 
     /// Adds the dependencies to a status, and those that the task waits for.
     func complete(_ status: inout TaskStatus) {
-        guard !record.spec.dependencies.isEmpty else { return }
-        status.dependencies = statuses
+        if !record.spec.dependencies.isEmpty { status.dependencies = statuses }
         guard let obstacle else { return }
         status.waitsFor = status.waitsFor.map { "\(obstacle); \($0)" } ?? obstacle
     }
@@ -29,9 +30,15 @@ struct DependencyReport {
         }
     }
 
-    /// Which parents keep a queued task from starting; `nil` when none does.
+    /// Which start time and which parents keep a queued task from starting; `nil` when none does.
     var obstacle: String? {
         guard record.state == .queued, !record.isCancelRequested else { return nil }
+        guard let time = gate.delays.awaitedTime(of: record) else { return awaitedParents }
+        return ["the task waits until \(time.secondsText)", awaitedParents, clockProblem]
+            .compactMap { $0 }.joined(separator: "; ")
+    }
+
+    private var awaitedParents: String? {
         switch gate.verdict(of: record) {
         case .met: return nil
         case .never(let outcome): return "\(outcome.reason); the task is about to be canceled"
@@ -63,4 +70,9 @@ struct DependencyReport {
         return "for task \(dependency.parent) to \(verb)"
             + (parent == nil ? " (not known on this node yet)" : "")
     }
+}
+
+extension WallTime {
+    /// The time as RFC 3339 in UTC, without its milliseconds.
+    fileprivate var secondsText: String { description.dropLast(5) + "Z" }
 }

@@ -4,8 +4,8 @@ import Model
 
 /// Holds back the tasks that must not start, and closes those that never will.
 ///
-/// A task is held back by its dependencies (`DependencyGraph`), or for a few seconds by a bulk cancel
-/// (`CancelHolds`).
+/// A task is held back by its dependencies (`DependencyGraph`), by its start time (`DelayedStarts`),
+/// or for a few seconds by a bulk cancel (`CancelHolds`).
 struct StartGate: Sendable {
     /// What a bulk cancel asks for.
     enum Command {
@@ -40,6 +40,7 @@ struct StartGate: Sendable {
     private var graph: DependencyGraph
     private var closes = CloseQueue()
     private(set) var holds = CancelHolds()
+    private(set) var delays = DelayedStarts()
     private var isCheckScheduled = false
 
     init(node: NodeID, _ configuration: NodeConfiguration) {
@@ -66,7 +67,14 @@ struct StartGate: Sendable {
         _ task: TaskID, _ table: TableReplica, _ ring: CandidateRing, at now: Instant
     ) -> [Action] {
         guard isEnabled else { return [] }
-        return apply(graph.update(task, table.record(task), table), table, ring, at: now)
+        let record = table.record(task)
+        return delays.update(task, record)
+            + apply(graph.update(task, record, table), table, ring, at: now)
+    }
+
+    /// Most clocks have passed this time.
+    mutating func timeReached(_ time: WallTime, _ table: TableReplica) -> [Action] {
+        delays.release(upTo: time, table)
     }
 
     /// Carries out a command.
@@ -129,6 +137,7 @@ struct StartGate: Sendable {
     /// Whether a task must not start at the moment.
     func holdsBack(_ record: TaskRecord) -> Bool {
         verdict(of: record) != .met || holds.contains(record)
+            || delays.awaitedTime(of: record) != nil && !mutation.isOn(.ignoresStartTime)
     }
 
     /// Whether the scheduler may claim a task, to run it or to close it.

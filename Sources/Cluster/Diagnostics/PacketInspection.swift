@@ -17,6 +17,7 @@ package enum PacketInspection {
         case .blobs(let bytes):
             return (try? BlobMessage(decoding: Array(bytes))).map { "blobs \($0)" } ?? "unreadable"
         case .cancel(let bytes): return "bulk cancel, \(bytes.count) bytes"
+        case .clock(let bytes): return "clock, \(bytes.count) bytes"
         case .logQuery(let query): return "log query of \(query.container)"
         case .logAnswer(let read, _): return "log answer \(read.value)"
         case .logCopy(let id, let chunk):

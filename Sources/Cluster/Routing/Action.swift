@@ -16,6 +16,8 @@ enum Action {
     case persist([DurableWrite], for: DiskTickets.Owner?)
     /// Call a component back at this time.
     case timer(NodeTimer, due: Instant)
+    /// Call a component back once most clocks show this time; replaces its alarm, and `nil` removes it.
+    case alarm(ClockUser, WallTime?)
 
     // MARK: For the replicated protocols
 

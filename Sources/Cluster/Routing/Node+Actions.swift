@@ -17,6 +17,7 @@ extension Node {
         case .emit(let effect): emit(effect)
         case .persist(let rows, let owner): emit(.persist(rows, tickets.issue(for: owner)))
         case .timer(let timer, let due): clock.schedule(timer, due: due)
+        case .alarm(let user, let time): clock.agreement.setAlarm(time, for: user, at: now)
         case .gossip(let event): gossip(event, at: now, emit: emit)
         case .table(let event): table(event, at: now, emit: emit)
         case .lock(let event): lock(event, at: now, emit: emit)

@@ -4,7 +4,9 @@ import Model
 /// Routes dependencies and bulk cancels.
 extension Node {
     func dependencies(of record: TaskRecord) -> DependencyReport {
-        DependencyReport(record: record, gate: gate, arrays: arrays, table: table)
+        DependencyReport(
+            record: record, gate: gate, arrays: arrays, table: table,
+            clockProblem: clock.agreement.problem(of: configuration.name))
     }
 
     mutating func cancelAll(

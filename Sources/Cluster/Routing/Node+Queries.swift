@@ -246,6 +246,7 @@ extension Node {
                 name: "bulk cancels", count: writes.bulk.count, countMax: BulkCancels.countMax),
             NodeQueue(
                 name: "cancel holds", count: gate.holds.count, countMax: CancelHolds.countMax),
+            NodeQueue(name: "start times", count: gate.delays.count, countMax: 2 * table.heldMax),
             NodeQueue(
                 name: "snapshots", count: trees.snapshots.count, countMax: Snapshots.countMax),
         ] + table.queues + trees.queues

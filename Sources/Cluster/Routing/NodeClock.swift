@@ -1,6 +1,6 @@
 import Model
 
-/// Converts the monotonic clock to the time of day, which is for display only.
+/// Converts the monotonic clock to the time of day, by this node's own unchecked clock.
 struct WallClock: Sendable {
     private let reading: WallTime
     private let readAt: Instant
@@ -38,17 +38,49 @@ enum NodeTimer: Sendable {
 /// Timers share one heap, so those with the same deadline expire in the order in which they were set.
 struct NodeClock: Sendable {
     private(set) var wall: WallClock
+    var agreement: ClockAgreement
     private var timers = TimerHeap<NodeTimer>()
+    /// Whether this node has `FeatureLevel.schedules`.
+    private let isCompared: Bool
 
-    init(_ wallTime: WallTime, at now: Instant) {
+    init(_ wallTime: WallTime, _ configuration: NodeConfiguration, at now: Instant) {
+        wall = WallClock(wallTime, at: now)
+        agreement = ClockAgreement(mutation: configuration.mutation)
+        isCompared = configuration.features >= .schedules
+    }
+
+    /// When the next timer expires, or the clocks are to be compared.
+    var nextDeadline: Instant? {
+        var next = timers.next
+        next.bringForward(to: agreement.nextStep)
+        return next
+    }
+
+    /// The latest time that this node's clock and most of its peers' have passed.
+    ///
+    /// It is `nil` unless they are known to agree, which needs an alarm to be set. It may step back.
+    func agreedTime(at now: Instant) -> WallTime? {
+        agreement.reached(own: wall.time(at: now), at: now)
+    }
+
+    /// Why there is no `agreedTime`, as a clause about this node: "its clock is 60 s behind …".
+    func disagreement(at now: Instant) -> String? {
+        agreement.disagreement(own: wall.time(at: now), at: now)
+    }
+
+    /// Takes a new reading of the wall clock.
+    mutating func set(_ wallTime: WallTime, at now: Instant) {
+        agreement.clockRead(jump: wallTime - wall.time(at: now), at: now)
         wall = WallClock(wallTime, at: now)
     }
 
-    /// When the next timer expires.
-    var nextDeadline: Instant? { timers.next }
-
-    /// Takes a new reading of the wall clock.
-    mutating func set(_ wallTime: WallTime, at now: Instant) { wall = WallClock(wallTime, at: now) }
+    /// Takes in a peer's `ClockMessage`.
+    mutating func received(_ bytes: [UInt8], from peer: NodeID, at now: Instant) -> [Action] {
+        guard isCompared, let message = try? ClockMessage(decoding: bytes) else {
+            return [.drop("malformed payload")]
+        }
+        return agreement.received(message, from: peer, own: wall.time(at: now), at: now)
+    }
 
     mutating func schedule(_ timer: NodeTimer, due: Instant) { timers.insert(timer, due: due) }
 

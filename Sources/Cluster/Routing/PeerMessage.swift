@@ -39,6 +39,8 @@ enum PeerMessage {
     case blobs(ArraySlice<UInt8>)
     /// A `CancelMessage`; only for peers with `FeatureLevel.arrays`.
     case cancel(ArraySlice<UInt8>)
+    /// A `ClockMessage`; only for peers with `FeatureLevel.schedules`.
+    case clock(ArraySlice<UInt8>)
 
     /// A question for another node's log.
     struct LogQuery {
@@ -68,6 +70,7 @@ enum PeerMessage {
         case image = 40
         case blobs = 41
         case cancel = 42
+        case clock = 45
     }
 
     /// The longest wait that a peer may ask for.
@@ -100,6 +103,7 @@ enum PeerMessage {
         case .image(let bytes): return PeerMessage.wrap(.image, bytes)
         case .blobs(let bytes): return PeerMessage.wrap(.blobs, bytes)
         case .cancel(let bytes): return PeerMessage.wrap(.cancel, bytes)
+        case .clock(let bytes): return PeerMessage.wrap(.clock, bytes)
         case .logQuery(let query):
             writer.byte(Kind.logQuery.rawValue)
             writer.varint(query.read.value)
@@ -174,6 +178,7 @@ enum PeerMessage {
         case .image: self = .image(reader.rest())
         case .blobs: self = .blobs(reader.rest())
         case .cancel: self = .cancel(reader.rest())
+        case .clock: self = .clock(reader.rest())
         case .logQuery:
             let read = LogReadID(try reader.varint())
             let container = try ContainerID(from: &reader)

@@ -1,11 +1,14 @@
 import Model
 
-/// What is due when: a binary heap over (instant, order of insertion).
+/// What is due when, by the monotonic clock.
+typealias TimerHeap<Item: Sendable> = DueHeap<Instant, Item>
+
+/// What is due when: a binary heap over (time, order of insertion).
 ///
 /// Nothing is ever canceled: whoever takes a due item out checks whether it still matters.
-struct TimerHeap<Item: Sendable>: Sendable {
+struct DueHeap<Time: Comparable & Sendable, Item: Sendable>: Sendable {
     private struct Entry: Sendable {
-        var due: Instant
+        var due: Time
         var sequence: UInt64
         var item: Item
 
@@ -21,12 +24,12 @@ struct TimerHeap<Item: Sendable>: Sendable {
     var first: Item? { entries.first?.item }
 
     /// When the next item is due.
-    var next: Instant? { entries.first?.due }
+    var next: Time? { entries.first?.due }
 
     var count: Int { entries.count }
 
     /// Adds an item.
-    mutating func insert(_ item: Item, due: Instant) {
+    mutating func insert(_ item: Item, due: Time) {
         inserted += 1
         entries.append(Entry(due: due, sequence: inserted, item: item))
         var child = entries.count - 1
@@ -39,7 +42,7 @@ struct TimerHeap<Item: Sendable>: Sendable {
     }
 
     /// Takes out the first item that is due at `now`, if any.
-    mutating func popDue(at now: Instant) -> Item? {
+    mutating func popDue(at now: Time) -> Item? {
         guard let first = entries.first, first.due <= now else { return nil }
         let last = entries.removeLast()
         if !entries.isEmpty {

@@ -24,7 +24,7 @@ package enum NodeEvent: Sendable {
     case measured(MeasureID, UsageSample?)
     /// A call's command was carried out at this node, or was refused.
     case called(CallQueryID, ExecSessionReply)
-    /// The wall clock shows this now; sent first of all, then at least once a minute, and before a
+    /// The wall clock shows this now; sent first of all, then every few seconds, and before a
     /// container's `stopped`, which is told by that clock.
     case wallClock(WallTime)
     /// How busy the machine really is; sent at least every few seconds.

@@ -34,4 +34,8 @@ package enum NodeMutation: String, MutationSwitch {
     case forgetsTreesOfUnpagedChunks
     /// Goes on claiming tasks while a bulk cancel is on its way to them.
     case skipsCancelHold
+    /// Goes by its own wall clock, whatever its peers' clocks show.
+    case trustsOwnClock
+    /// Starts a delayed task at once.
+    case ignoresStartTime
 }

@@ -86,11 +86,9 @@ final class NodeDriver: @unchecked Sendable {
             self.node = RunningNode(box.value)
             self.store = store
             handle(.wallClock(NodeDriver.wallTime))
-            _ = loop.scheduleRepeatedTask(initialDelay: .seconds(30), delay: .seconds(30)) {
-                [self] _ in handle(.wallClock(NodeDriver.wallTime))
-            }
             _ = loop.scheduleRepeatedTask(initialDelay: .zero, delay: .seconds(2)) {
                 [self] _ in
+                handle(.wallClock(NodeDriver.wallTime))
                 handle(.pressure(pressure))
                 runner?.measureAll { [self] uses in
                     loop.execute { [self] in handle(.containersMeasured(uses)) }

@@ -1,0 +1,66 @@
+import Model
+
+/// The peers' wall clocks, and what they say about this node's.
+///
+/// A reading is kept against the monotonic clock, so a jump of this node's wall clock shows at once.
+/// It is taken to be from the moment of its arrival, so it never runs ahead of the peer's clock.
+struct ClockReadings: Sendable {
+    /// How this node's clock compares.
+    enum Verdict: Equatable {
+        /// Most clocks are close to it. They, and this one, have passed the time.
+        case agreed(reached: WallTime)
+        /// It is this far ahead of the median of the peers that contradict it; negative for behind.
+        case differs(by: Duration, peerCount: Int)
+        /// Too few peers have answered.
+        case unknown
+    }
+
+    /// How far apart two clocks may be and still agree.
+    ///
+    /// It can be generous: a time counts as reached only when most clocks have passed it.
+    static let tolerance: Duration = .seconds(10)
+    /// How long a reading, and a panel, are used.
+    static let lifetime: Duration = .seconds(60)
+
+    private(set) var panel: ClockPanel?
+    private var panelChosen = Instant.zero
+    private var readings: [(peer: NodeID, clock: WallClock, taken: Instant)] = []
+
+    /// Changes the panel, or confirms it.
+    mutating func use(_ new: ClockPanel, at now: Instant) {
+        if now - panelChosen > ClockReadings.lifetime { readings = [] }
+        (panel, panelChosen) = (new, now)
+        guard !isCutOff else { return }
+        readings.removeAll { !new.peers.contains($0.peer) }
+    }
+
+    /// Takes in a peer's answer.
+    mutating func record(_ time: WallTime, of peer: NodeID, at now: Instant) {
+        guard panel?.peers.contains(peer) == true else { return }
+        readings.removeAll { $0.peer == peer }
+        readings.append((peer, WallClock(time, at: now), now))
+    }
+
+    /// Compares this node's clock with the readings.
+    func verdict(on own: WallTime, at now: Instant) -> Verdict {
+        guard let panel, panel.hasQuorum, now - panelChosen <= ClockReadings.lifetime else {
+            return .unknown
+        }
+        let times = readings.filter { isCutOff || now - $0.taken <= ClockReadings.lifetime }
+            .map { $0.clock.time(at: now) }
+        let size = 1 + max(panel.peers.count, times.count) + panel.absentVoterCount
+        let leads = times.map { own - $0 }
+            .filter { $0 > ClockReadings.tolerance || $0 < .zero - ClockReadings.tolerance }
+        if 1 + times.count - leads.count > size / 2 {
+            return .agreed(reached: min(own, (times + [own]).sorted(by: >)[size / 2]))
+        }
+        guard !leads.isEmpty else { return .unknown }
+        return .differs(by: leads.sorted()[leads.count / 2], peerCount: leads.count)
+    }
+
+    /// Whether all other members are unreachable.
+    ///
+    /// The only voter of two nodes then still runs tasks. It keeps its last reading for as long as
+    /// that lasts, so that losing its peer does not make a wrong clock right.
+    var isCutOff: Bool { panel.map { $0.peers.isEmpty && $0.hasOtherMembers } ?? false }
+}

@@ -1,0 +1,28 @@
+import Lock
+import Model
+
+/// Routes the comparison of clocks, and the alarms that depend on it.
+extension Node {
+    mutating func checkClocks(at now: Instant, emit: (NodeEffect) -> Void) {
+        let panel = ClockPanel(
+            of: id, reachable: features.peers(with: .schedules), voters: lock.voters,
+            hasOtherMembers: !membership.isLastMember)
+        let own = clock.wall.time(at: now)
+        perform(clock.agreement.step(panel, own: own, at: now), at: now, emit: emit)
+        for user in ClockUser.allCases {
+            guard let time = clock.agreement.takeRungAlarm(of: user, own: own, at: now) else {
+                continue
+            }
+            perform(alarmRang(user, reached: time, at: now), at: now, emit: emit)
+        }
+    }
+
+    private mutating func alarmRang(
+        _ user: ClockUser, reached: WallTime, at now: Instant
+    ) -> [Action] {
+        switch user {
+        case .delays: gate.timeReached(reached, table)
+        case .schedules: []
+        }
+    }
+}
