@@ -132,7 +132,7 @@ import Testing
     {
         insert(1 << 20, BusyNode.small, at: PassedTask.lead, into: &queue)
         guard let other = queue[TaskID(Wide128(high: 1, low: 1 << 20))] else { return [] }
-        return queue.passed(by: other, lead).map(\.task.value.low)
+        return queue.oldestOfEachSize(since: other.since - lead).map(\.task.value.low)
     }
 
     @Test func `of each size the oldest gets its turn, whatever stands before it`() {

@@ -3,6 +3,20 @@ import Testing
 
 @testable import Cluster
 
+extension StealQueue {
+    /// What `scanWindow` visits, after `oldest` has corrected the index and agreed on the first.
+    fileprivate mutating func window(fitting room: Resources) -> [Candidate] {
+        let first = oldest(fitting: room)?.task
+        var found: [Candidate] = []
+        scanWindow(fitting: room) {
+            found.append($0)
+            return true
+        }
+        #expect(found.first?.task == first)
+        return found
+    }
+}
+
 @Suite struct StealQueueTests {
     private func task(_ number: Int) -> TaskID { TaskID(Wide128(high: 1, low: UInt64(number))) }
 
@@ -16,14 +30,10 @@ import Testing
 
     /// The task whose turn it is, on a node of the first rank for all but these.
     private func next(in queue: inout StealQueue, ranks: [Int: Int] = [:]) -> TaskID? {
-        var window = queue.window(fitting: .defaultRequest)
-        for (number, rank) in ranks {
-            guard let index = window.firstIndex(where: { $0.task == task(number) }) else {
-                continue
-            }
-            window[index].candidate.lag = Double(rank)
+        func turn(_ candidate: StealQueue.Candidate) -> Instant {
+            candidate.turn(lag: Double(ranks[Int(candidate.task.value.low)] ?? 0))
         }
-        return window.min { $0.candidate.precedes($1.candidate) }?.task
+        return queue.window(fitting: .defaultRequest).min { turn($0) < turn($1) }?.task
     }
 
     @Test func `lower ranks go first, until a higher one has waited for its bound`() {
@@ -144,7 +154,11 @@ import Testing
         func amount(below bound: UInt32) -> Resources {
             Resources(
                 cpuMillis: UInt32.random(in: 0..<bound, using: &random),
-                memoryBytes: UInt64.random(in: 0..<UInt64(bound), using: &random))
+                memoryBytes: UInt64.random(in: 0..<UInt64(bound), using: &random),
+                counts: ResourceCounts([
+                    "gpu": UInt32.random(in: 0..<bound / 3, using: &random),
+                    "licence": UInt32.random(in: 0..<bound / 3, using: &random),
+                ]))
         }
         var queue = StealQueue()
         var plain = PlainQueue()
@@ -383,15 +397,15 @@ import Testing
         let second = NodeID(Wide128(high: 2, low: 0))
         let amount = Resources(cpuMillis: 100, memoryBytes: 5)
         var index = HolderIndex()
-        index.update(task, holder: first, resources: amount)
-        index.update(task, holder: first, resources: amount)
+        index.update(task, holder: first, resources: amount, key: QueueKey(), at: .zero)
+        index.update(task, holder: first, resources: amount, key: QueueKey(), at: .zero)
         #expect(index[first].count == 1)
         #expect(index[first].resources == amount)
-        index.update(task, holder: second, resources: amount)
+        index.update(task, holder: second, resources: amount, key: QueueKey(), at: .zero)
         #expect(index[first].count == 0)
         #expect(index[first].resources == .zero)
         #expect(index.tasks(of: second) == [task])
-        index.update(task, holder: nil, resources: amount)
+        index.update(task, holder: nil, resources: amount, key: QueueKey(), at: .zero)
         #expect(index.tasks(of: second).isEmpty)
     }
 }

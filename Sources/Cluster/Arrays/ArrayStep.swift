@@ -57,7 +57,9 @@ struct ArrayStep {
             let task = names.id(ofChunk: offer.number)
             index.offers[task] = ChunkID(array: id, number: offer.number)
             actions.append(
-                .scheduler(.chunkOffered(task, array.spec.resources, waited: offer.waited)))
+                .scheduler(
+                    .chunkOffered(
+                        task, array.spec.resources, QueueKey(array.spec), waited: offer.waited)))
         }
         actions += admitted.map { .reconsider(names.id(ofChunk: $0)) }
         let stop = TaskOutcome(kind: .canceled)

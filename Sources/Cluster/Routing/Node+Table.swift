@@ -60,7 +60,7 @@ extension Node {
     /// Shows a task to the components that act on it, after anything about it has changed.
     mutating func reconsider(_ task: TaskID, at now: Instant, emit: (NodeEffect) -> Void) {
         let record = table.record(task)
-        scheduler.trackHolder(of: task, record)
+        scheduler.trackHolder(of: task, record, at: now)
         guard let record else {
             arrays.setAside(task, at: now)
             return
@@ -96,7 +96,7 @@ extension Node {
         _ task: TaskID, births: [BirthDot], attempts: [FencingToken], at now: Instant,
         emit: (NodeEffect) -> Void
     ) {
-        scheduler.trackHolder(of: task, nil)
+        scheduler.trackHolder(of: task, nil, at: now)
         perform(arrays.collected(task, at: now), at: now, emit: emit)
         index(task, at: now, emit: emit)
         perform(writes.collected(task, table), at: now, emit: emit)

@@ -1,6 +1,7 @@
+import Gossip
 import Model
 
-/// Which node holds how much, according to the table; kept up with every change of a record.
+/// Which node and which submitter hold how much, according to the table; kept up with every change of a record.
 struct HolderIndex: Sendable {
     /// What one node's tasks add up to.
     struct Usage: Sendable {
@@ -35,9 +36,12 @@ struct HolderIndex: Sendable {
         }
     }
 
-    private var holders: [TaskID: (node: NodeID, resources: Resources)] = [:]
+    private var holders: [TaskID: (node: NodeID, resources: Resources, key: QueueKey)] = [:]
     private var usages: [NodeID: Usage] = [:]
     private var tasksByNode: [NodeID: Set<TaskID>] = [:]
+    private(set) var shares = ClusterShares()
+    /// The revision of the members from which the cluster's capacity was added up.
+    private var membersRevision: UInt64?
 
     /// What `node` holds.
     subscript(node: NodeID) -> Usage { usages[node] ?? Usage() }
@@ -52,18 +56,34 @@ struct HolderIndex: Sendable {
 
     /// Takes note of who holds a task now, `nil` for nobody; returns whether that is news.
     @discardableResult
-    mutating func update(_ task: TaskID, holder: NodeID?, resources: Resources) -> Bool {
+    mutating func update(
+        _ task: TaskID, holder: NodeID?, resources: Resources, key: QueueKey, at now: Instant
+    ) -> Bool {
         let known = holders[task]
         guard known?.node != holder else { return false }
         if let known {
             usages[known.node]?.subtract(known.resources)
             tasksByNode[known.node]?.remove(task)
+            shares.released(known.resources, by: known.key)
         }
         holders[task] = nil
         guard let holder else { return true }
-        holders[task] = (holder, resources)
+        holders[task] = (holder, resources, key)
+        shares.claimed(resources, by: key, at: now)
         usages[holder, default: Usage()].add(resources)
         tasksByNode[holder, default: []].insert(task)
         return true
+    }
+
+    /// Adds up the cluster's capacity again, if the members have changed.
+    ///
+    /// A node that takes no tasks counts for as long as it holds some.
+    mutating func updateCapacity(_ membership: Membership) {
+        guard membersRevision != membership.revision else { return }
+        membersRevision = membership.revision
+        shares.capacity = membership.members.reduce(.zero) { sum, member in
+            let counts = member.state.isInReach && member.metadata.isEligible
+            return counts || self[member.id].count > 0 ? sum + member.metadata.capacity : sum
+        }
     }
 }

@@ -22,7 +22,7 @@ struct Scheduler: Sendable {
         /// The task needs no claim, or is about to be offered afresh.
         case withdrawn(TaskID)
         /// A chunk without a row may be claimed, and could have been for some time.
-        indirect case chunkOffered(TaskID, Resources, waited: Duration)
+        indirect case chunkOffered(TaskID, Resources, QueueKey, waited: Duration)
     }
 
     /// One pass over the candidates, and the claims that it has gathered.
@@ -84,10 +84,11 @@ struct Scheduler: Sendable {
             return [.notice(.warning, "task \(task): \(reason); \(consequence)")]
         case .yielded(let task, let end): stealer.postpone(task, until: end)
         case .withdrawn(let task): withdraw(task)
-        case .chunkOffered(let task, let resources, let waited):
+        case .chunkOffered(let task, let resources, let key, let waited):
             let generator = SeededGenerator(seed: node.value.low ^ task.value.low)
             stealer.offer(
-                chunk: task, resources: resources, waited: waited, at: now, generator: generator)
+                chunk: task, resources: resources, key: key, waited: waited, at: now,
+                generator: generator)
         }
         return []
     }
@@ -109,10 +110,12 @@ struct Scheduler: Sendable {
     }
 
     /// Records who holds a task; the record is `nil` when the table no longer has it.
-    mutating func trackHolder(of task: TaskID, _ record: TaskRecord?) {
+    mutating func trackHolder(of task: TaskID, _ record: TaskRecord?, at now: Instant) {
         let state = record?.state
         let holder = state == .claimed || state == .running ? record?.latestAttempt?.node : nil
-        let isNew = holders.update(task, holder: holder, resources: record?.spec.resources ?? .zero)
+        let isNew = holders.update(
+            task, holder: holder, resources: record?.spec.resources ?? .zero,
+            key: record.map { QueueKey($0.spec) } ?? QueueKey(), at: now)
         // A new holder ends every delay.
         if isNew || record == nil { withdraw(task) }
     }
@@ -127,11 +130,14 @@ struct Scheduler: Sendable {
         guard onlyCloses || eligibility.check(record.spec) == nil else {
             return withdraw(record.id)
         }
-        // A task that only needs closing fits anywhere, and is queued afresh for that.
+        // A task that only needs closing fits anywhere, and is queued afresh before all others.
         let resources = onlyCloses ? .zero : record.spec.resources
-        if stealer.resources(of: record.id) != resources { withdraw(record.id) }
+        let key = onlyCloses ? .closing : QueueKey(record.spec)
+        if stealer.resources(of: record.id) != resources || stealer.key(of: record.id) != key {
+            withdraw(record.id)
+        }
         guard !stealer.knows(record.id) else { return }
-        stealer.offer(record.id, resources: resources, at: now, generator: random.split())
+        stealer.offer(record.id, resources: resources, key: key, at: now, generator: random.split())
         delay(record, onlyCloses: onlyCloses, membership, at: now)
     }
 
@@ -166,14 +172,17 @@ struct Scheduler: Sendable {
 
     // MARK: Claiming
 
-    /// Starts a pass over the oldest candidates; `nil` when there is nothing to ask for.
+    /// Starts a pass over the candidates; `nil` when there is nothing to ask for.
     ///
     /// If a large task keeps being overtaken and it is this node's turn, room is kept for it.
     mutating func beginRound(
         mayClaim: Bool, _ supervisor: ContainerSupervisor, _ arrays: TaskArrays,
         _ table: TableReplica, _ membership: Membership, _ clock: WallClock, at now: Instant
     ) -> Round? {
-        guard let pass = stealer.beginPass(mayAsk: mayClaim, at: now) else { return nil }
+        if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
+        guard let pass = stealer.beginPass(mayAsk: mayClaim, shares: holders.shares, at: now) else {
+            return nil
+        }
         let overtaken = stealer.passedTasks(in: pass, at: now)
         if !overtaken.isEmpty {
             let turns = RoomTurns(

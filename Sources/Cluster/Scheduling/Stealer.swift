@@ -6,6 +6,8 @@ package import Model
 /// many nodes drive the same value (`Docs/Studies.md`, "Fidelity"): what is decided about stealing
 /// belongs here.
 package struct Stealer: Sendable {
+    private typealias Candidate = StealQueue.Candidate
+
     /// How long the node waits before it asks.
     private let policy: StealPolicy
     /// What it gives to tasks.
@@ -22,7 +24,9 @@ package struct Stealer: Sendable {
     /// Where the node stands among those who could take tasks.
     package var ring: CandidateRing
     /// The tasks that it could claim.
-    private var queue = StealQueue()
+    private var queue = QueueLines()
+    /// The line at which the next pass begins: `LineOrder.nextStart`.
+    private var firstLine = 0
     /// What its tasks reserve, and those that the lock was asked for.
     private var reserved = HolderIndex.Usage()
     /// What its tasks use beyond that.
@@ -44,7 +48,7 @@ package struct Stealer: Sendable {
 
     /// How many claims one request to the lock may hold.
     package static let batchMax = 64
-    /// How many of the oldest candidates a pass looks at, of those that find room and are not put off.
+    /// How many of the oldest candidates of a line are weighed, of those that find room and are not put off.
     package static let windowCount = StealQueue.windowCount
     /// For so many reports of the machine a program may go without the memory that it has asked for,
     /// and nobody else gets it: half a minute, with one every two seconds.
@@ -67,19 +71,23 @@ package struct Stealer: Sendable {
     package var candidateCount: Int { queue.count }
 
     /// Whether the task is among them, or the lock was asked for it.
-    package func knows(_ task: TaskID) -> Bool { queue[task] != nil || asked[task] != nil }
+    package func knows(_ task: TaskID) -> Bool { queue.key(of: task) != nil || asked[task] != nil }
 
     /// What a candidate would reserve; `nil` when the task is none.
     package func resources(of task: TaskID) -> Resources? { queue[task]?.resources }
+
+    /// The line in which a candidate waits; `nil` when the task is none.
+    func key(of task: TaskID) -> QueueKey? { queue.key(of: task) }
 
     /// How far the node is behind the first candidate of a task, in ranks.
     package func lag(for task: TaskID) -> Double { policy.lag(at: ring.place(for: task)) }
 
     /// Nobody works on a task, as of `now`; it must not be known yet.
     package mutating func offer(
-        _ task: TaskID, resources: Resources, at now: Instant, generator: SeededGenerator
+        _ task: TaskID, resources: Resources, key: QueueKey = QueueKey(), at now: Instant,
+        generator: SeededGenerator
     ) {
-        queue.insert(task, resources: resources, at: now, generator: generator)
+        queue.insert(task, resources: resources, key: key, at: now, generator: generator)
         isPassNeeded = true
     }
 
@@ -88,17 +96,16 @@ package struct Stealer: Sendable {
     /// Only a few of an array's chunks are candidates at once. The wait counts from that earlier
     /// time, as it would in a backlog of plain tasks, but the place in the order counts from `now`.
     mutating func offer(
-        chunk: TaskID, resources: Resources, waited: Duration, at now: Instant,
+        chunk: TaskID, resources: Resources, key: QueueKey, waited: Duration, at now: Instant,
         generator: SeededGenerator
     ) {
-        queue.insert(chunk, resources: resources, at: now, generator: generator)
-        queue.markChunk(chunk, claimableSince: now - waited)
-        isPassNeeded = true
+        offer(chunk, resources: resources, key: key, at: now, generator: generator)
+        queue.withLine(of: chunk) { $0.markChunk(chunk, claimableSince: now - waited) }
     }
 
     /// The task is not to be claimed before `instant`.
     package mutating func postpone(_ task: TaskID, until instant: Instant) {
-        queue.postpone(task, until: instant)
+        queue.withLine(of: task) { $0.postpone(task, until: instant) }
     }
 
     /// Somebody works on the task, or nobody needs to any more.
@@ -111,12 +118,14 @@ package struct Stealer: Sendable {
 
     /// The lock has not granted a claim, and names the time after which there is any sense in another.
     package mutating func denied(_ task: TaskID, retryAfter: Duration, at now: Instant) {
-        queue.postpone(task, until: now + max(retryAfter, Stealer.retryAfterMin))
+        postpone(task, until: now + max(retryAfter, Stealer.retryAfterMin))
         if kept?.task == task { kept = nil }
     }
 
     /// Somebody holds a task, whose node is perhaps away: no room is kept for it until it is offered anew.
-    package mutating func markHeld(_ task: TaskID) { queue.markHeld(task) }
+    package mutating func markHeld(_ task: TaskID) {
+        queue.withLine(of: task) { $0.markHeld(task) }
+    }
 
     // MARK: Asking
 
@@ -129,55 +138,151 @@ package struct Stealer: Sendable {
 
     /// A look at the candidates that the node has room for, in the order in which it prefers them.
     package struct Pass: Sendable {
-        fileprivate var candidates: [(task: TaskID, candidate: StealQueue.Candidate)]
-        /// The one of them that came first.
-        fileprivate var oldest: StealQueue.Candidate?
-        fileprivate var next = 0
+        fileprivate let shares: ClusterShares
+        fileprivate let contention: Contention
+        fileprivate var order: LineOrder
+        /// The tasks that the pass has named.
+        fileprivate var named: Set<TaskID> = []
+        /// The lines from which it has named a chunk.
+        fileprivate var chunkLines: Set<Int> = []
+        /// How many more tasks it may name that only need closing.
+        fileprivate var closesLeft = Stealer.windowCount
     }
 
-    /// Begins a look at the oldest candidates; `nil` when the node is to ask for none of them.
+    /// Begins a look at the candidates; `nil` when the node is to ask for none of them.
     ///
     /// At most one request is under way: while it is, more candidates gather, and the next request
     /// takes them together. Nor does a node ask while it has no lease, or the like: `mayAsk`.
-    package mutating func beginPass(mayAsk: Bool, at now: Instant) -> Pass? {
+    package mutating func beginPass(
+        mayAsk: Bool, shares: ClusterShares = ClusterShares(), at now: Instant
+    ) -> Pass? {
         isPassNeeded = false
         nextPass = nil
         guard mayAsk, asked.isEmpty, queue.count > 0 else { return nil }
-        queue.endRests(at: now)
+        nextPass = queue.endRests(at: now)
         if let end = restEnd, end <= now { restEnd = nil }
-        nextPass = queue.rests.next
         nextPass.bringForward(to: restEnd)
-        var fitting = queue.window(fitting: room)
-        // By the members of now: a node that starts is offered its whole backlog before it has heard
-        // of anybody, and all nodes would ask for the same tasks.
-        for index in fitting.indices {
-            fitting[index].candidate.lag = lag(for: fitting[index].task)
-        }
         if let kept, kept.end <= now || !kept.resources.fits(within: room(beside: .zero)) {
             self.kept = nil
         }
         nextPass.bringForward(to: kept?.end)
-        var candidates = fitting.sorted { $0.candidate.precedes($1.candidate) }
-        if let task = kept?.task, var favored = queue[task] {
-            favored.lag = lag(for: task)
-            // Many older ones may fit as well, now that there is room.
-            candidates.removeAll { $0.task == task }
-            candidates.insert((task, favored), at: 0)
-        }
-        return Pass(candidates: candidates, oldest: fitting.first?.candidate)
+        let contention = Contention(policy, ring, shares, at: now)
+        let order = LineOrder(&queue, from: firstLine, fitting: room, shares, contention, at: now)
+        firstLine = order.nextStart
+        return Pass(shares: shares, contention: contention, order: order)
     }
 
-    /// The next task whose wait is over; `nil` when there is no other.
+    /// The next task to ask for; `nil` when there is no other.
+    ///
+    /// It counts towards its submitter's share for the rest of the pass.
     package mutating func next(of pass: inout Pass, at now: Instant) -> Choice? {
-        while pass.next < pass.candidates.count {
-            let (task, candidate) = pass.candidates[pass.next]
-            pass.next += 1
-            guard mayTake(task, candidate.resources) else { continue }
-            let due = earliestClaim(of: candidate)
-            if due <= now { return Choice(task: task, resources: candidate.resources) }
-            nextPass = min(nextPass ?? due, due)
+        guard let candidate = nextToClose(in: &pass, at: now) ?? nextToRun(in: &pass, at: now)
+        else { return nil }
+        pass.named.insert(candidate.task)
+        return Choice(task: candidate.task, resources: candidate.resources)
+    }
+
+    private mutating func nextToClose(in pass: inout Pass, at now: Instant) -> Candidate? {
+        guard pass.closesLeft > 0, let line = queue.line(of: .closing),
+            queue.oldest(in: line, fitting: .zero) != nil,
+            let candidate = best(in: line, fitting: .zero, pass, mayBeEarly: false, at: now)
+        else {
+            pass.closesLeft = 0
+            return nil
+        }
+        pass.closesLeft -= 1
+        return candidate
+    }
+
+    private mutating func nextToRun(in pass: inout Pass, at now: Instant) -> Candidate? {
+        let room = room
+        if pass.order.revision != queue.revision {
+            pass.order = LineOrder(
+                &queue, from: 0, fitting: room, pass.shares, pass.contention, at: now)
+        }
+        while let entry = pass.order.first {
+            var free = room
+            if let kept, !pass.order.outranks(entry, kept) {
+                if let favored = dueFavored(in: pass, at: now) { return favored }
+                free = room.left(after: kept.resources)
+            }
+            // A backlog in another line shows that no node is idle, so the steal delay has nothing
+            // to sort, and would only give this room to a task that should come later.
+            let mayBeEarly = pass.order.entries.contains { $0.isOverdue && $0.line != entry.line }
+            if let found = best(
+                in: entry.line, fitting: free, pass, mayBeEarly: mayBeEarly, at: now)
+            {
+                pass.order.charge(found.resources, to: entry)
+                if found.isChunk { pass.chunkLines.insert(entry.line) }
+                return found
+            }
+            // An array's window is refilled with the lock's answer: its turn must not go to others.
+            if pass.chunkLines.contains(entry.line), !asked.isEmpty { return nil }
+            dropLines(from: &pass, with: entry, room: room, at: now)
         }
         return nil
+    }
+
+    /// Drops a line that has nothing to claim, and with it all others that plainly have nothing.
+    ///
+    /// One at a time, they would cost the square of their number.
+    private mutating func dropLines(
+        from pass: inout Pass, with done: LineOrder.Entry, room: Resources, at now: Instant
+    ) {
+        let before = pass
+        let hasBacklog = pass.order.entries.contains(where: \.isOverdue)
+        pass.order.remove { entry in
+            guard entry.line != done.line, queue.queues[entry.line].mayFit(within: room)
+            else { return true }
+            return !entry.isOverdue && !before.chunkLines.contains(entry.line)
+                && best(in: entry.line, fitting: room, before, mayBeEarly: hasBacklog, at: now)
+                    == nil
+        }
+    }
+
+    /// The task for which room is kept, if it fits and its wait is over.
+    private mutating func dueFavored(in pass: Pass, at now: Instant) -> Candidate? {
+        guard let task = kept?.task, !pass.named.contains(task), let favored = queue[task],
+            hasRoom(for: favored.resources)
+        else { return nil }
+        let due = earliestClaim(of: favored, lag: lag(for: task))
+        if due <= now { return favored }
+        nextPass.bringForward(to: due)
+        return nil
+    }
+
+    /// Of a line's tasks that may be claimed now, the one whose turn comes first on this node.
+    ///
+    /// Ranks go by the members of now: a node that starts is offered its whole backlog before it has
+    /// heard of anybody, and all nodes would ask for the same tasks.
+    private mutating func best(
+        in line: Int, fitting room: Resources, _ pass: Pass, mayBeEarly: Bool, at now: Instant
+    ) -> Candidate? {
+        var best: Candidate?
+        var (bestTurn, placeToBeat) = (Instant.distantFuture, Int.max)
+        var wake = nextPass
+        queue.queues[line].scanWindow(fitting: room) { candidate in
+            guard candidate.since < bestTurn else { return false }
+            let place = ring.place(for: candidate.task)
+            guard place < placeToBeat, !pass.named.contains(candidate.task) else { return true }
+            let lag = policy.lag(at: place)
+            let turn = candidate.turn(lag: lag)
+            guard turn < bestTurn else { return true }
+            let due = earliestClaim(of: candidate, lag: lag)
+            if due <= now
+                || mayBeEarly
+                    && pass.contention.admits(
+                        place: place, waited: now - candidate.notBefore,
+                        earlyFraction: pass.order.earlyFraction)
+            {
+                (best, bestTurn, placeToBeat) = (candidate, turn, candidate.isChunk ? .max : place)
+            } else {
+                wake.bringForward(to: due)
+            }
+            return true
+        }
+        nextPass = wake
+        return best
     }
 
     /// The lock is asked for a task that a pass has named.
@@ -203,10 +308,9 @@ package struct Stealer: Sendable {
     package var askedTasks: [TaskID] { asked.keys.sorted() }
 
     /// When a task may be claimed with the load that the node has now.
-    private func earliestClaim(of candidate: StealQueue.Candidate) -> Instant {
+    private func earliestClaim(of candidate: Candidate, lag: Double) -> Instant {
         // Who had to wait for the lock waits for its turn after that: else all would ask at once.
-        candidate.notBefore
-            + wait(for: candidate.resources, lag: candidate.lag, candidate.generator)
+        candidate.notBefore + wait(for: candidate.resources, lag: lag, candidate.generator)
     }
 
     /// How long the node waits with a task, with the load that it has now.
@@ -261,28 +365,29 @@ package struct Stealer: Sendable {
     /// Whether there is room for one more task that asks for so much.
     package func hasRoom(for resources: Resources) -> Bool { resources.fits(within: room) }
 
-    /// Whether there is room for a candidate beside what is kept for another one.
-    private func mayTake(_ task: TaskID, _ resources: Resources) -> Bool {
-        guard let kept, kept.task != task else { return hasRoom(for: resources) }
-        return resources.fits(within: room.left(after: kept.resources))
-    }
-
     /// The task for which the node keeps room until others have ended.
     package var favored: TaskID? { kept?.task }
 
-    /// The tasks before which the node would go on with others in this look, the oldest of each size; none
-    /// while room is kept already, or shortly after the last answer.
+    /// The tasks that this pass would overtake although they come first, the oldest of each size.
+    ///
+    /// None shortly after the last call. While room is kept, only those of a higher priority.
     package mutating func passedTasks(in pass: Pass, at now: Instant) -> [PassedTask] {
-        guard kept == nil, now >= nextLook, let next = pass.oldest else { return [] }
+        guard now >= nextLook, pass.order.revision == queue.revision, let next = pass.order.first
+        else { return [] }
+        let levelMin = kept.map { $0.level + 1 } ?? .min
+        guard queue.keys.contains(where: { Int($0.priority) >= levelMin }) else { return [] }
         nextLook = now + Stealer.lookInterval
-        return queue.passed(by: next, PassedTask.lead).compactMap { task, candidate in
-            PassedTask(task, candidate.resources, waitingSince: candidate.since, at: now)
-        }
+        return PassedTask.all(
+            in: &queue, before: next, pass.order, priorityMin: levelMin, room: room,
+            capacity: capacity, at: now)
     }
 
-    /// It is this node's turn: it takes nothing else until the task fits, or the turn ends.
+    /// It is this node's turn: it takes nothing that comes later until the task fits, or the turn ends.
     package mutating func keepRoom(for passed: PassedTask) {
-        kept = KeptRoom(task: passed.task, resources: passed.resources, end: passed.end)
+        kept = KeptRoom(
+            task: passed.task, resources: passed.resources,
+            submitter: queue.key(of: passed.task)?.submitter ?? "", level: passed.level,
+            end: passed.end)
         nextPass.bringForward(to: passed.end)
     }
 

@@ -1,0 +1,70 @@
+import Model
+
+/// Measures for how long a submitter, or one of its lines, has been passed over.
+///
+/// A task's own age would not do: an old backlog would outrank every newcomer. Nor would time alone:
+/// while long tasks fill the cluster, nobody is passed over. So ageing counts steps since the last
+/// claim, and a step takes both some time and some claims.
+struct Ageing: Sendable {
+    /// A line, or without a priority all lines of a submitter.
+    private struct Subject: Hashable, Sendable {
+        let submitter: String
+        let priority: Int32?
+    }
+
+    /// When the last steps were completed, oldest first.
+    private var steps: [Instant] = []
+    private var claimsInStep = 0
+    /// The last claims, in two generations so that old ones are forgotten.
+    ///
+    /// Whoever is forgotten ages from its oldest task, and gains one early start at most.
+    private var served: [Subject: Instant] = [:]
+    private var servedEarlier: [Subject: Instant] = [:]
+
+    /// A step, worth one level of priority, lasts this long at least.
+    static let stepDuration: Duration = .seconds(60)
+    /// It also lasts for this many claims in the cluster.
+    static let stepClaimCount = 16
+    /// After this many steps at the highest waiting priority, a submitter goes first whatever its share.
+    static let starvationSteps = 30
+    /// Enough steps to rise from the lowest priority past the highest.
+    private static let stepsMax = TaskSpec.priorities.count + starvationSteps
+    private static let subjectsMax = 8_192
+
+    /// Some node has claimed a task of this line.
+    mutating func claimed(by key: QueueKey, at now: Instant) {
+        if served.count >= Self.subjectsMax { (servedEarlier, served) = (served, [:]) }
+        served[Subject(submitter: key.submitter, priority: key.priority)] = now
+        served[Subject(submitter: key.submitter, priority: nil)] = now
+        claimsInStep += 1
+        guard claimsInStep >= Self.stepClaimCount,
+            steps.last.map({ now - $0 >= Self.stepDuration }) ?? true
+        else { return }
+        claimsInStep = 0
+        steps.append(now)
+        if steps.count > 2 * Self.stepsMax { steps.removeFirst(Self.stepsMax - 1) }
+    }
+
+    /// The whole steps for which a submitter has waited without a claim; with `priority`, in that line.
+    func age(of submitter: String, priority: Int32? = nil, waitingSince since: Instant) -> Int {
+        guard steps.count > 1, steps[steps.count - 2] > since else { return 0 }
+        let subject = Subject(submitter: submitter, priority: priority)
+        let start = max(since, served[subject] ?? servedEarlier[subject] ?? since)
+        var (low, high) = (0, steps.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if steps[middle] <= start { low = middle + 1 } else { high = middle }
+        }
+        // The step in which the wait began is not a whole one.
+        return max(steps.count - low - 1, 0)
+    }
+
+    /// The priority at which a line competes, when the highest one that waits is `top`.
+    ///
+    /// Ageing stops at `top`, where shares decide; only starvation goes beyond it.
+    static func level(of priority: Int32, age: Int, top: Int32) -> Int {
+        let aged = Int(priority) + age
+        let limit = Int(top) + (aged >= Int(top) + starvationSteps ? 1 : 0)
+        return max(Int(priority), min(aged, limit))
+    }
+}

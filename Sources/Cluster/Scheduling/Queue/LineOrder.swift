@@ -1,0 +1,192 @@
+import Model
+
+/// Decides which line a node serves next during one pass: by aged priority, then share, then age.
+///
+/// Submitters compete with their highest priority, and the winner then picks among its own lines. So
+/// using many priorities gains a submitter nothing.
+struct LineOrder: Sendable {
+    /// A line with a task that fits.
+    struct Entry: Sendable {
+        /// Its index in `QueueLines`.
+        let line: Int
+        let priority: Int32
+        /// Its oldest task that fits has waited since then.
+        let since: Instant
+        /// Whether every node with room would have claimed that task by now.
+        let isOverdue: Bool
+        /// Its submitter's index in `accounts`.
+        fileprivate let account: Int
+        /// The ageing steps for which its submitter's other lines were served instead.
+        fileprivate var age = 0
+    }
+
+    private struct Account: Sendable {
+        let submitter: String
+        /// What it holds, with this pass's claims.
+        var usage: HolderIndex.Usage
+        var share: Double
+        /// See `Contention.unseenShare`.
+        let unseenShare: Double
+        var age = 0
+    }
+
+    /// The lines that are left, those of a submitter adjacent and from the highest priority down.
+    private(set) var entries: [Entry] = []
+    private var accounts: [Account] = []
+    private let shares: ClusterShares
+    /// The `QueueLines.revision` for which the indices hold.
+    let revision: UInt64
+    /// The fraction of running tasks whose submitters have no backlog here.
+    private(set) var earlyFraction = 1.0
+    /// Where the next pass begins, if this one left out submitters.
+    private(set) var nextStart = 0
+
+    /// How many submitters one pass weighs; with more, passes take them in rotation.
+    static let submittersMax = 512
+
+    /// Gathers the lines with a task that fits into `room`, from index `start` on and around.
+    init(
+        _ lines: inout QueueLines, from start: Int, fitting room: Resources,
+        _ shares: ClusterShares, _ contention: Contention, at now: Instant
+    ) {
+        self.shares = shares
+        revision = lines.revision
+        let count = lines.keys.count
+        for offset in 0..<count {
+            let line = (start + offset) % count
+            guard let oldest = lines.oldest(in: line, fitting: room) else { continue }
+            let key = lines.keys[line]
+            guard key.priority != QueueKey.closing.priority else { continue }
+            if accounts.last?.submitter != key.submitter {
+                guard accounts.count < Self.submittersMax else {
+                    nextStart = line
+                    break
+                }
+                openAccount(of: key.submitter, next: oldest, contention)
+            }
+            entries.append(
+                Entry(
+                    line: line, priority: key.priority, since: oldest.since,
+                    isOverdue: oldest.notBefore + contention.overdueAfter <= now,
+                    account: accounts.count - 1))
+        }
+        if entries.count > 1 { weighWaits() }
+    }
+
+    // MARK: Changes
+
+    /// Counts a task that the pass has chosen from an entry.
+    mutating func charge(_ resources: Resources, to entry: Entry) {
+        accounts[entry.account].usage.add(resources)
+        accounts[entry.account].share =
+            accounts[entry.account].usage.resources.dominantShare(of: shares.capacity)
+        accounts[entry.account].age = 0
+        if entry.age > 0, let index = entries.firstIndex(where: { $0.line == entry.line }) {
+            entries[index].age = 0
+        }
+    }
+
+    /// Drops the lines that have nothing more for this pass.
+    mutating func remove(where isDone: (Entry) -> Bool) { entries.removeAll(where: isDone) }
+
+    // MARK: Queries
+
+    /// The line to serve next.
+    var first: Entry? {
+        guard entries.count > 1 else { return entries.first }
+        let top = topPriority
+        var best = 0
+        for index in entries.indices.dropFirst()
+        where entries[index].account != entries[index - 1].account {
+            if rank(of: entries[index], top) < rank(of: entries[best], top) { best = index }
+        }
+        let highest = entries[best]
+        // Of its lines that ageing has lifted to its highest priority, the one that waited longest.
+        let lifted = entries[best...].prefix { $0.account == highest.account }
+            .filter { Int($0.priority) + $0.age >= Int(highest.priority) }
+        return lifted.max { $0.age < $1.age }
+    }
+
+    /// A submitter's share, with the claims of this pass.
+    func share(of entry: Entry) -> Double { accounts[entry.account].share }
+
+    /// Whether an entry goes before the task for which room is kept.
+    ///
+    /// By share it does so only with less than half, or two submitters who take turns would never
+    /// let the room grow.
+    func outranks(_ entry: Entry, _ kept: KeptRoom) -> Bool {
+        guard Int(entry.priority) == kept.level else { return Int(entry.priority) > kept.level }
+        return 2 * share(of: entry) < shares.share(of: kept.submitter)
+    }
+
+    /// The level at which a line goes before `next`, although its tasks may not fit; else `nil`.
+    func level(of key: QueueKey, waitingSince since: Instant, before next: Entry) -> Int? {
+        let top = topPriority
+        let lineAge = shares.ageing.age(
+            of: key.submitter, priority: key.priority, waitingSince: since)
+        if key.submitter == accounts[next.account].submitter {
+            let isAhead = Int(key.priority) + lineAge >= Int(next.priority)
+            return isAhead ? max(Int(key.priority), level(of: next)) : nil
+        }
+        let age = shares.ageing.age(of: key.submitter, waitingSince: since)
+        let level = max(
+            Ageing.level(of: key.priority, age: age, top: top),
+            min(Int(key.priority) + lineAge, Int(top)))
+        let own = (-level, shares.share(of: key.submitter), since)
+        return own < (-self.level(of: next), share(of: next), next.since) ? level : nil
+    }
+
+    /// The priority at which the line that `first` names has won.
+    func level(of first: Entry) -> Int {
+        let highest = entries.first { $0.account == first.account } ?? first
+        return -rank(of: highest, topPriority).0
+    }
+
+    // MARK: Helpers
+
+    private var topPriority: Int32 { entries.reduce(.min) { max($0, $1.priority) } }
+
+    /// Sorts submitters by their highest lines; the least goes first.
+    private func rank(of entry: Entry, _ top: Int32) -> (Int, Double, Int32, Instant) {
+        let level = Ageing.level(of: entry.priority, age: accounts[entry.account].age, top: top)
+        let share = accounts[entry.account].share + accounts[entry.account].unseenShare
+        return (-level, share, -entry.priority, entry.since)
+    }
+
+    private mutating func openAccount(
+        of submitter: String, next: StealQueue.Candidate, _ contention: Contention
+    ) {
+        let usage = shares.usage(of: submitter)
+        let share = usage.resources.dominantShare(of: shares.capacity)
+        accounts.append(
+            Account(
+                submitter: submitter, usage: usage, share: share,
+                unseenShare: contention.unseenShare(beside: share, next: next, of: shares.capacity))
+        )
+    }
+
+    /// Works out the ages, and how much of the cluster the submitters with a backlog hold.
+    private mutating func weighWaits() {
+        var (begin, backloggedCount) = (0, 0)
+        while begin < entries.count {
+            let account = entries[begin].account
+            let own = entries[begin...].prefix { $0.account == account }.indices
+            let submitter = accounts[account].submitter
+            // From its highest line: an old task of low priority must not age a new one.
+            let age = shares.ageing.age(of: submitter, waitingSince: entries[begin].since)
+            accounts[account].age = age
+            for index in own.dropFirst() {
+                let since = entries[index].since
+                entries[index].age =
+                    shares.ageing.age(
+                        of: submitter, priority: entries[index].priority, waitingSince: since)
+                    - shares.ageing.age(of: submitter, waitingSince: since)
+            }
+            if entries[own].contains(where: \.isOverdue) {
+                backloggedCount += accounts[account].usage.count
+            }
+            begin = own.upperBound
+        }
+        earlyFraction = 1 - Double(backloggedCount) / Double(max(shares.total.count, 1))
+    }
+}

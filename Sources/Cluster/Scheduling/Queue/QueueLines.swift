@@ -1,0 +1,87 @@
+import Model
+
+/// All tasks that this node could claim, in one `StealQueue` for each submitter and priority.
+struct QueueLines: Sendable {
+    /// The lines that have tasks, sorted, so that those of a submitter are adjacent.
+    private(set) var keys: [QueueKey] = []
+    /// Their tasks, at the same indices.
+    private(set) var queues: [StealQueue] = []
+    /// Changes whenever the indices do.
+    private(set) var revision: UInt64 = 0
+    private var keyOfTask: [TaskID: QueueKey] = [:]
+
+    // MARK: Changes
+
+    /// Adds a task at the end of its line; nothing happens when it is queued already.
+    mutating func insert(
+        _ task: TaskID, resources: Resources, key: QueueKey, at now: Instant,
+        generator: SeededGenerator
+    ) {
+        guard keyOfTask[task] == nil else { return }
+        keyOfTask[task] = key
+        let line = position(of: key)
+        if line == keys.count || keys[line] != key {
+            keys.insert(key, at: line)
+            queues.insert(StealQueue(), at: line)
+            revision += 1
+        }
+        queues[line].insert(task, resources: resources, at: now, generator: generator)
+    }
+
+    /// Takes a task out; nothing happens when it is not there.
+    mutating func remove(_ task: TaskID) {
+        guard let key = keyOfTask.removeValue(forKey: task) else { return }
+        let line = position(of: key)
+        queues[line].remove(task)
+        guard queues[line].count == 0 else { return }
+        keys.remove(at: line)
+        queues.remove(at: line)
+        revision += 1
+    }
+
+    /// Changes the line of a task; nothing happens when the task is not there.
+    mutating func withLine(of task: TaskID, _ change: (inout StealQueue) -> Void) {
+        if let key = keyOfTask[task] { change(&queues[position(of: key)]) }
+    }
+
+    /// Ends the postponements that are over, and returns when the next one is.
+    mutating func endRests(at now: Instant) -> Instant? {
+        var next: Instant?
+        for line in queues.indices where queues[line].rests.count > 0 {
+            queues[line].endRests(at: now)
+            next.bringForward(to: queues[line].rests.next)
+        }
+        return next
+    }
+
+    // MARK: Queries
+
+    var count: Int { keyOfTask.count }
+
+    subscript(task: TaskID) -> StealQueue.Candidate? {
+        keyOfTask[task].flatMap { queues[position(of: $0)][task] }
+    }
+
+    func key(of task: TaskID) -> QueueKey? { keyOfTask[task] }
+
+    /// The index of a line; `nil` when it has no tasks.
+    func line(of key: QueueKey) -> Int? {
+        let line = position(of: key)
+        return line < keys.count && keys[line] == key ? line : nil
+    }
+
+    /// See `StealQueue.oldest(fitting:)`.
+    mutating func oldest(in line: Int, fitting room: Resources) -> StealQueue.Candidate? {
+        queues[line].oldest(fitting: room)
+    }
+
+    /// Where a key is, or belongs.
+    private func position(of key: QueueKey) -> Int {
+        var (low, high) = (0, keys.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if keys[middle] < key { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+}

@@ -1,0 +1,88 @@
+import Model
+
+/// The smallest requests in a group of tasks: if none of them fits, no task of the group does.
+///
+/// One minimum would not do. Of tasks that need a GPU and tasks that need a licence, it needs neither.
+struct SizeFloor: Equatable, Sendable {
+    private var sizes: [Resources] = []
+
+    /// With more sizes of which none fits within another, the last stands for all further ones.
+    static let sizesMax = 8
+
+    func mayFit(within room: Resources) -> Bool { sizes.contains { $0.fits(within: room) } }
+
+    /// Adds a request.
+    mutating func lower(to size: Resources) {
+        guard !mayFit(within: size) else { return }
+        sizes.removeAll { size.fits(within: $0) }
+        guard sizes.count == Self.sizesMax, let last = sizes.popLast() else {
+            return sizes.append(size)
+        }
+        sizes.append(
+            Resources(
+                cpuMillis: min(last.cpuMillis, size.cpuMillis),
+                memoryBytes: min(last.memoryBytes, size.memoryBytes),
+                counts: last.counts.minimum(size.counts)))
+    }
+
+    fileprivate mutating func lower(to other: SizeFloor) {
+        for size in other.sizes { lower(to: size) }
+    }
+}
+
+/// Finds the next block of a queue in which a task may fit, in logarithmic time.
+struct SizeIndex: Sendable {
+    /// Level 0 has a floor for each block, and each further level one for `fanOut` of the level below.
+    private var levels: [[SizeFloor]] = [[SizeFloor()]]
+
+    private static let fanOut = 8
+
+    /// Notes a task in a block, which may be the one after the last.
+    mutating func add(_ size: Resources, toBlock block: Int) {
+        var index = block
+        for level in levels.indices {
+            if index == levels[level].count { levels[level].append(SizeFloor()) }
+            levels[level][index].lower(to: size)
+            index /= Self.fanOut
+        }
+        if levels[levels.count - 1].count > 1 {
+            levels.append([floor(ofGroup: 0, in: levels.count - 1)])
+        }
+    }
+
+    /// Corrects a block's floor, which stays too low when tasks leave.
+    mutating func setFloor(_ floor: SizeFloor, ofBlock block: Int) {
+        var (floor, index) = (floor, block)
+        for level in levels.indices {
+            guard levels[level][index] != floor else { return }
+            levels[level][index] = floor
+            index /= Self.fanOut
+            floor = self.floor(ofGroup: index, in: level)
+        }
+    }
+
+    /// Whether any task may fit.
+    func mayFit(within room: Resources) -> Bool { levels[levels.count - 1][0].mayFit(within: room) }
+
+    /// The first block from `start` on in which a task may fit.
+    func firstBlock(from start: Int, fitting room: Resources) -> Int? {
+        var (level, index) = (0, start)
+        while index < levels[level].count {
+            if levels[level][index].mayFit(within: room) {
+                if level == 0 { return index }
+                (level, index) = (level - 1, index * Self.fanOut)
+                continue
+            }
+            index += 1
+            while index.isMultiple(of: Self.fanOut) {
+                (level, index) = (level + 1, index / Self.fanOut)
+            }
+        }
+        return nil
+    }
+
+    private func floor(ofGroup group: Int, in level: Int) -> SizeFloor {
+        levels[level].dropFirst(group * Self.fanOut).prefix(Self.fanOut)
+            .reduce(into: SizeFloor()) { $0.lower(to: $1) }
+    }
+}
