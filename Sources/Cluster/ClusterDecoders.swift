@@ -11,6 +11,7 @@ package enum ClusterDecoders {
         ByteDecoder(ClockMessage.self),
         ByteDecoder(DotPage.self),
         ByteDecoder(ImageCatalog.Row.self),
+        ByteDecoder(PauseRegister.self),
         ByteDecoder(PushReach.self),
         ByteDecoder(ResultPage.self),
         ByteDecoder(RowPatch.self),
@@ -28,6 +29,12 @@ package enum ClusterDecoders {
         },
         ByteDecoder("Cluster.PeerMessage", .canonical) { bytes in
             try PeerMessage(decoding: bytes).encoded
+        },
+        ByteDecoder("Cluster.RunSkip", .canonical) { bytes in
+            let outcome = TaskOutcome(
+                kind: .canceled, reason: String(decoding: bytes, as: UTF8.self))
+            guard let skip = RunSkip(outcome) else { throw CodecError.malformed }
+            return Array(skip.outcome.reason.utf8)
         },
         ByteDecoder("Cluster.TableRow", .unwritten) { bytes in
             // The key comes first; all of them have one of two sizes.

@@ -30,6 +30,7 @@ package struct Node: Sendable {
     // The local components.
     var scheduler: Scheduler
     var arrays: TaskArrays
+    var schedules: Schedules
     var gate: StartGate
     var supervisor: ContainerSupervisor
     var lease: LeaseKeeper
@@ -46,8 +47,7 @@ package struct Node: Sendable {
     var clock: NodeClock
     var random: SeededGenerator
     var queryCounter: QueryCounter
-    var tickets = DiskTickets()
-    var effects = EffectQueue()
+    var pending = PendingWork()
     var feed = MembershipFeed()
 
     /// Restores a node from its disk, or makes a new one.
@@ -78,6 +78,7 @@ package struct Node: Sendable {
         images = ImageReplica(node: id, restored: boot.image, seed: random.next(), at: now)
         scheduler = Scheduler(node: id, configuration: configuration)
         arrays = TaskArrays(node: id, configuration, table, at: now)
+        schedules = Schedules(configuration, table, at: now)
         gate = StartGate(node: id, configuration)
         supervisor = ContainerSupervisor(inheriting: boot.containers, configuration)
         lease = LeaseKeeper(
@@ -102,6 +103,7 @@ package struct Node: Sendable {
         route(event, at: now, emit: emit)
         startIfReady(at: now, emit: emit)
         if arrays.hasWork, !isSuspended { advanceArrays(at: now, emit: emit) }
+        if schedules.hasWork, !isSuspended { advanceSchedules(at: now, emit: emit) }
         if scheduler.stealer.isPassNeeded { claimTasks(at: now, emit: emit) }
         if gate.hasCloses, !isSuspended {
             perform(gate.dueCloses(lock, table, membership, at: now), at: now, emit: emit)
@@ -120,6 +122,7 @@ package struct Node: Sendable {
         next.bringForward(to: clock.nextDeadline)
         next.bringForward(to: scheduler.stealer.nextPass)
         next.bringForward(to: arrays.nextDeadline)
+        next.bringForward(to: schedules.nextDeadline)
         return next
     }
 
@@ -156,6 +159,8 @@ package struct Node: Sendable {
         case .wallClock(let time):
             clock.set(time, at: now)
             gossip(.wallClock(time), at: now, emit: emit)
+        case .timeZone(let name, let rules):
+            perform(schedules.loaded(name, rules, at: now), at: now, emit: emit)
         case .pressure(let pressure):
             scheduler.pressureReported(pressure)
             if arrays.sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
@@ -193,6 +198,7 @@ package struct Node: Sendable {
         case .ackWaitEnded(let task): writes.ackWaitEnded(task, at: now)
         case .bulkCancel(let number): writes.bulk.advance(number, table, at: now)
         case .gate(let timer): gate.expired(timer, table, scheduler.stealer.ring, at: now)
+        case .schedules(let timer): schedules.expired(timer, table, at: now)
         case .queries(let timer): queries.expired(timer, membership)
         case .logs(let timer): logs.expired(timer, table, membership, &queryCounter, at: now)
         case .trees(let timer): trees.expired(timer, at: now)
@@ -207,7 +213,7 @@ package struct Node: Sendable {
     private mutating func persisted(
         _ ticket: PersistTicket, at now: Instant, emit: (NodeEffect) -> Void
     ) {
-        switch tickets.redeem(ticket) {
+        switch pending.tickets.redeem(ticket) {
         case .table(let ticket): table(.persisted(ticket), at: now, emit: emit)
         case .lock(let ticket): lock(.persisted(ticket), at: now, emit: emit)
         case .images(let ticket): images(.persisted(ticket, isDone: true), at: now, emit: emit)
@@ -222,7 +228,7 @@ package struct Node: Sendable {
         _ ticket: PersistTicket, reason: String, at now: Instant, emit: (NodeEffect) -> Void
     ) {
         perform(warnings.writeFailed(reason, at: now), at: now, emit: emit)
-        switch tickets.redeem(ticket) {
+        switch pending.tickets.redeem(ticket) {
         case .table(let ticket):
             table(.persistFailed(ticket), at: now, emit: emit)
             perform(supervisor.freeDiskSpace(), at: now, emit: emit)
@@ -246,7 +252,7 @@ package struct Node: Sendable {
         guard membership.isMember else { return }
         if isBootstrapping {
             let rows = membership.foundingRows + lock.foundingRows + lock.takeMachineMark()
-            emit(.persist(rows, tickets.issue(for: .membership(nil))))
+            emit(.persist(rows, pending.tickets.issue(for: .membership(nil))))
         }
         if table.damagedRows > 0 { emit(.observe(.damagedRows(table.damagedRows))) }
         // Before any task is offered, since its delay depends on this node's rank among the peers;

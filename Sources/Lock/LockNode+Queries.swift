@@ -83,6 +83,11 @@ extension LockNode {
         log.table.entries.values.compactMap(\.birthUnlessHeld).sorted()
     }
 
+    /// The first birth from this one on, with the same origin, that the lock has not collected.
+    package func firstUncollected(from birth: BirthDot) -> BirthDot {
+        log.table.collected.firstMissing(from: birth)
+    }
+
     // MARK: Disk
 
     /// How many writes wait for the disk.

@@ -31,7 +31,21 @@ import Testing
         case .collectsUnfoldedChunks: lateFold(&bench)
         case .collectsNeededParents: slowDependent(&bench)
         case .keepsPartsOfCollectedArrays: endedArray(&bench)
+        case .forgetsSkippedRuns: skippedRuns(&bench)
         }
+    }
+
+    private func skippedRuns(_ bench: inout TableBench) -> String? {
+        let (names, due) = (RunNames(schedule: task(1)), LocalMinute(1))
+        let (id, wall) = (names.id(due: due), WallTime(milliseconds: 0))
+        var spec = TaskSpec(command: ["true"])
+        spec.scheduleRole = .run(schedule: task(1), number: 1, due: due)
+        let run = TaskRecord.Submission(birth: names.birth(1), spec: spec, submitted: wall)
+        bench.step(0, .schedule(ScheduleWrite(kind: .run(id, run))))
+        bench.step(0, .close(id, RunSkip(.missed, count: 9).outcome, token: nil, wall: wall))
+        bench.settle(rounds: 30)
+        let last = bench.replicas[1].lastCollected(from: names.birth(1))
+        return last == 9 ? nil : "a skipped run may start"
     }
 
     private func lateFold(_ bench: inout TableBench) -> String? {

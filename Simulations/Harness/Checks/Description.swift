@@ -21,6 +21,7 @@ enum Description {
         case .wallClock(let time): "wall clock \(time.milliseconds)"
         case .containersMeasured(let uses): "\(uses.count) containers measured"
         case .pressure(let pressure): "pressure, disk full: \(pressure.isDiskFull)"
+        case .timeZone(let name, let rules): "time zone \(name)\(rules == nil ? " is missing" : "")"
         case .deadlineReached: "deadline"
         }
     }
@@ -41,6 +42,7 @@ enum Description {
         case .call(let id, let container, _, _): "call \(id.value) to \(container)"
         case .reply(let id, let reply): "reply \(id.value) \(of(reply))"
         case .observe(let observation): "observe \(observation)"
+        case .loadTimeZone(let name): "load time zone \(name)"
         case .stop(let reason): "stop: \(reason)"
         case .keepKey(let key): "keep key \(key.id)"
         }

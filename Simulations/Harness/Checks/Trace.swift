@@ -62,6 +62,7 @@ package struct Trace {
         case .measured(let id, _): mix(id.value << 8 | 9)
         case .called(let id, _): mix(id.value << 8 | 10)
         case .wallClock(let time): mix(UInt64(bitPattern: time.milliseconds))
+        case .timeZone(let name, _): mix(Array(name.utf8), 21)
         case .pressure: mix(7)
         case .containersMeasured(let uses): mix(UInt64(uses.count) << 8 | 11)
         case .deadlineReached: mix(8)
@@ -92,6 +93,7 @@ package struct Trace {
             mix(id.value << 8 | 14)
             mix(code(of: reply))
         case .observe(let observation): mix(code(of: observation))
+        case .loadTimeZone(let name): mix(Array(name.utf8), 22)
         case .stop: mix(17)
         case .keepKey(let key): mix(key.bytes, 20)
         }

@@ -1,4 +1,5 @@
 import Cluster
+import Cron
 import Gossip
 import Lock
 import Model
@@ -288,6 +289,9 @@ package final class World {
             let answer = ExecSessionReply.refused(.gone, "nobody can be called in this world")
             queue.insert(
                 .tell(machine.index, life: machine.life, .called(id, answer)), at: now + 1_000_000)
+        case .loadTimeZone(let name):
+            let event = NodeEvent.timeZone(name, name == "UTC" ? .utc : nil)
+            queue.insert(.tell(machine.index, life: machine.life, event), at: now + 1_000_000)
         case .keepKey:
             break  // Nobody renews a key in this world.
         case .reply(let request, let reply):

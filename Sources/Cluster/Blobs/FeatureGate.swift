@@ -51,7 +51,12 @@ struct FeatureGate: Sendable {
         guard !isOpen(level) else { return nil }
         let names = older.filter { $0.metadata.features < level && !isForgotten($0) }
             .map(\.name).sorted()
-        let feature = level >= .arrays ? "arrays or tasks with dependencies" : "tasks with files"
+        let feature =
+            switch level {
+            case .schedules...: "schedules or tasks with a start time"
+            case .arrays: "arrays or tasks with dependencies"
+            default: "tasks with files"
+            }
         var list = names.prefix(FeatureGate.namesMax).joined(separator: ", ")
         if names.count > FeatureGate.namesMax {
             list += " and \(names.count - FeatureGate.namesMax) more"

@@ -56,6 +56,7 @@ struct TreeIndex: Sendable {
     private var needed: Set<TaskID> = []
     private var tasksWithFiles: Set<TaskID> = []
     private var arraysAndDependents: Set<TaskID> = []
+    private var timedTasks: Set<TaskID> = []
     private(set) var uses: [BlobDigest: Use] = [:]
 
     init(mutation: NodeMutation?) {
@@ -64,6 +65,7 @@ struct TreeIndex: Sendable {
 
     /// The level that a node needs to understand every task in the table.
     var requiredFeatures: FeatureLevel {
+        guard timedTasks.isEmpty else { return .schedules }
         guard arraysAndDependents.isEmpty else { return .arrays }
         return tasksWithFiles.isEmpty ? .initial : .files
     }
@@ -79,6 +81,7 @@ struct TreeIndex: Sendable {
         let (task, spec) = (record.id, record.spec)
         if spec.files != nil { tasksWithFiles.insert(task) }
         if spec.array != nil || !spec.dependencies.isEmpty { arraysAndDependents.insert(task) }
+        if spec.requiredFeatures == .schedules { timedTasks.insert(task) }
         var changed = name(TreeIndex.references(of: record), in: record)
         guard case .results(let array, _) = spec.arrayRole, let chunks = unpaged[array] else {
             return changed
@@ -97,6 +100,7 @@ struct TreeIndex: Sendable {
     mutating func remove(_ task: TaskID, _ table: TableReplica) -> [BlobDigest] {
         tasksWithFiles.remove(task)
         arraysAndDependents.remove(task)
+        timedTasks.remove(task)
         if let entry = entries[task], let number = entry.chunk, table.record(entry.owner) != nil,
             entry.references.contains(where: { $0.role != .inputs }),
             !table.isPaged(ChunkID(array: entry.owner, number: number)),

@@ -9,6 +9,8 @@ struct DependencyReport {
     let gate: StartGate
     let arrays: TaskArrays
     let table: TableReplica
+    /// Why its schedule holds the task back, if it does.
+    let scheduleObstacle: String?
     /// Why this node takes no time as reached, if it knows that its clock differs from others.
     let clockProblem: String?
 
@@ -33,6 +35,7 @@ struct DependencyReport {
     /// Which start time and which parents keep a queued task from starting; `nil` when none does.
     var obstacle: String? {
         guard record.state == .queued, !record.isCancelRequested else { return nil }
+        if let scheduleObstacle { return scheduleObstacle }
         guard let time = gate.delays.awaitedTime(of: record) else { return awaitedParents }
         return ["the task waits until \(time.secondsText)", awaitedParents, clockProblem]
             .compactMap { $0 }.joined(separator: "; ")

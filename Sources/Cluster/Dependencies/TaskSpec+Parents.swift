@@ -45,6 +45,10 @@ extension Dependency {
                 .invalid,
                 "can't depend on task \(parent): it is part of array \(array); depend on the array")
         }
+        guard !record.isSchedule else {
+            throw Refusal(
+                .invalid, "can't depend on \(parent): it is a schedule; depend on one of its runs")
+        }
         guard let upload else { return record }
         let refused = "can't upload from task \(parent)"
         guard condition == .success else {

@@ -188,8 +188,9 @@ private struct BulkCancel: Sendable {
 }
 
 extension TaskRecord {
-    /// Whether the node that takes a cancel closes the task itself; an array ends chunk by chunk.
-    var isClosedByCancel: Bool { state == .queued && spec.array == nil }
+    /// Whether the node that takes a cancel closes the task itself; an array ends chunk by chunk,
+    /// and a schedule with its next run.
+    var isClosedByCancel: Bool { state == .queued && spec.array == nil && !isSchedule }
 }
 
 extension Refusal {

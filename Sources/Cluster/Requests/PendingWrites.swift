@@ -19,6 +19,9 @@ struct PendingWrites: Sendable {
     /// How many tasks may have submissions waiting, and how many may have cancels.
     static let countMax = 65_536
 
+    /// How many pauses and resumes of one schedule may wait.
+    private static let pausesMax = 64
+
     /// How long a client waits for other nodes' disks.
     private let ackWait: Duration
     private var submissions: [TaskID: [PendingSubmission]] = [:]
@@ -27,6 +30,8 @@ struct PendingWrites: Sendable {
     private var cancels: [TaskID: [RequestID]] = [:]
     /// Cancels that the local disk refused, and that no peer has stored yet.
     private var unstoredCancels: Set<TaskID> = []
+    /// The clients that have paused or resumed each schedule.
+    private var pauses: [TaskID: [RequestID]] = [:]
     /// The cancels by filter.
     var bulk = BulkCancels()
 
@@ -121,6 +126,19 @@ struct PendingWrites: Sendable {
         return [.table(.cancel(task)), .lock(close)]
     }
 
+    /// Pauses or resumes a schedule; the client is answered once the local disk holds that.
+    mutating func setPause(
+        _ register: PauseRegister, of schedule: TaskID, _ request: RequestID, _ table: TableReplica
+    ) throws(Refusal) -> [Action] {
+        let isNew = register != table.record(schedule)?.pause
+        guard isNew || table.isStoring(schedule) else { return [.reply(request, .accepted)] }
+        guard pauses[schedule, default: []].count < PendingWrites.pausesMax else {
+            throw Refusal(.overloaded, "too many changes of the schedule are pending; try again")
+        }
+        pauses[schedule, default: []].append(request)
+        return [.table(.schedule(ScheduleWrite(kind: .pause(schedule, register))))]
+    }
+
     // MARK: What the table reports
 
     /// This many disks hold the task.
@@ -142,15 +160,19 @@ struct PendingWrites: Sendable {
 
     /// The local disk holds this node's changes to the task.
     mutating func storedLocally(_ task: TaskID, _ table: TableReplica) -> [Action] {
-        answerCancels(of: task, table)
+        let cancels = answerCancels(of: task, table)
+        // An earlier write of the schedule may have finished first.
+        guard pauses[task] != nil, !table.isStoring(task) else { return cancels }
+        return cancels + answerPauses(of: task, .accepted)
     }
 
     /// The local disk refused a change to the task; for a cancel, a peer's disk will do.
     mutating func refusedLocally(_ task: TaskID, hasPeers: Bool, at now: Instant) -> [Action] {
-        guard cancels[task] != nil else { return [] }
-        guard hasPeers else { return refuseCancels(of: task) }
+        let refusals = answerPauses(of: task, .refused(.unsavedPause))
+        guard cancels[task] != nil else { return refusals }
+        guard hasPeers else { return refusals + refuseCancels(of: task) }
         let timer = unstoredCancels.insert(task).inserted ? [ackTimer(task, at: now)] : []
-        return timer + [.table(.secure(task, wantedCopies: 1))]
+        return refusals + timer + [.table(.secure(task, wantedCopies: 1))]
     }
 
     /// No disk is known to hold a submitted task, nor will one.
@@ -167,7 +189,7 @@ struct PendingWrites: Sendable {
         let replies: [Action] = (submissions.removeValue(forKey: task) ?? []).map {
             $0.reply(task, copies: max(1, $0.copies))
         }
-        return replies + answerCancels(of: task, table)
+        return replies + answerCancels(of: task, table) + answerPauses(of: task, .accepted)
     }
 
     /// The wait for other disks is over.
@@ -188,6 +210,10 @@ struct PendingWrites: Sendable {
 
     private func ackTimer(_ task: TaskID, at now: Instant) -> Action {
         .timer(.ackWaitEnded(task), due: now + ackWait)
+    }
+
+    private mutating func answerPauses(of schedule: TaskID, _ reply: NodeReply) -> [Action] {
+        (pauses.removeValue(forKey: schedule) ?? []).map { .reply($0, reply) }
     }
 
     private mutating func takeCancels(of task: TaskID) -> [RequestID] {
@@ -218,4 +244,12 @@ struct PendingWrites: Sendable {
         }
         return .refused(Refusal(.conflict, "task \(task) has ended (\(state.rawValue))"))
     }
+}
+
+extension Refusal {
+    fileprivate static let unsavedPause = Refusal(
+        .storage,
+        "could not save the change of the schedule: the disk of the data directory refused the "
+            + "write; the change is in effect, but may be lost if this daemon stops before the disk "
+            + "has space")
 }

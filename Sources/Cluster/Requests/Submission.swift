@@ -27,6 +27,8 @@ struct Submission: Sendable {
         var resolved = try Submission.resolvingImage(of: requested, known: known, catalog)
         // A repeat may come under another token, and older nodes record no submitter.
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
+        if let start = known?.schedule?.start { resolved.schedule?.start = start }
+        if known == nil { try resolved.checkPlace(as: task, in: table) }
         spec = try resolved.resolvingParents(as: task, known: known, table)
         try Submission.validateArray(spec)
         try Submission.validate(spec)
@@ -111,6 +113,7 @@ struct Submission: Sendable {
 extension TaskSpec {
     /// The level that a node needs to understand the task.
     var requiredFeatures: FeatureLevel {
+        guard scheduleRole == nil, notBefore == nil else { return .schedules }
         guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
         return files == nil ? .initial : .files
     }

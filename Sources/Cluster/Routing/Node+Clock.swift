@@ -22,7 +22,7 @@ extension Node {
     ) -> [Action] {
         switch user {
         case .delays: gate.timeReached(reached, table)
-        case .schedules: []
+        case .schedules: schedules.alarmRang(reached: reached)
         }
     }
 }

@@ -6,6 +6,7 @@ extension Node {
     func dependencies(of record: TaskRecord) -> DependencyReport {
         DependencyReport(
             record: record, gate: gate, arrays: arrays, table: table,
+            scheduleObstacle: schedules.obstacle(to: record),
             clockProblem: clock.agreement.problem(of: configuration.name))
     }
 

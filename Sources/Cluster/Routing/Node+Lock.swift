@@ -9,7 +9,8 @@ extension Node {
         switch effect {
         case .send(let bytes, let peer, let channel):
             send(PeerMessage.wrap(lock: bytes), to: peer, via: channel, at: now, emit: emit)
-        case .persist(let rows, let ticket): emit(.persist(rows, tickets.issue(for: .lock(ticket))))
+        case .persist(let rows, let ticket):
+            emit(.persist(rows, pending.tickets.issue(for: .lock(ticket))))
 
         // Claims
         case .granted(let task, let token, let session, let count):
@@ -79,10 +80,12 @@ extension Node {
     ) {
         emit(.observe(.claimGranted(claim.task, claim.token)))
         let record = arrays.granted(claim.task, table, at: now)
-        let failure = record.flatMap { arrays.failure(of: $0, at: now) }
+        schedules.changed(claim.task, table)
+        let run = schedules.use(ofClaimOn: record, count, table, scheduleContext(at: now))
+        let failure = run.outcome ?? record.flatMap { arrays.failure(of: $0, at: now) }
         let isUsable =
             lifecycle.phase == .active && lock.session?.id == session
-            && gate.mayUseGrant(for: record)
+            && gate.mayUseGrant(for: record) && run.isUsable
         let actions = scheduler.granted(
             claim, session, count, record, membership, isUsable: isUsable,
             failure: failure)
@@ -126,7 +129,8 @@ extension Node {
     /// A task keeps its entry if no leader noticed the collection. So a new leader asks, and so does
     /// one that was told of more than it can remember, or whose `CollectionSweep` is due.
     mutating func reportCollected(at now: Instant, emit: (NodeEffect) -> Void) {
-        let births = lock.endedBirths.filter { table.collected.contains($0.dot) }
+        let ended = lock.endedBirths.filter { table.collected.contains($0.dot) }
+        let births = ended + schedules.skippedBirths(table, lock)
         if !births.isEmpty { lock(.collected(births), at: now, emit: emit) }
     }
 

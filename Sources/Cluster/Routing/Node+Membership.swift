@@ -9,7 +9,7 @@ extension Node {
         case .send(let bytes, let address, let receiver, let channel):
             emit(.send(bytes, to: address, of: receiver, via: channel))
         case .persist(let rows):
-            emit(.persist(rows + lock.takeMachineMark(), tickets.issue(for: nil)))
+            emit(.persist(rows + lock.takeMachineMark(), pending.tickets.issue(for: nil)))
         case .deliver(let payload, let sender, let channel):
             perform(warnings.heard(from: sender, membership), at: now, emit: emit)
             deliver(payload, from: sender, via: channel, at: now, emit: emit)

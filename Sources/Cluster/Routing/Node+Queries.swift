@@ -46,7 +46,9 @@ extension Node {
 
     /// What is known about a task; `nil` when there is no such task here.
     package func task(_ id: TaskID) -> TaskStatus? {
-        guard let record = table.record(id), !record.isResultPage else { return nil }
+        guard let record = table.record(id), !record.isResultPage, !record.isSchedule else {
+            return nil
+        }
         return status(of: record, QuorumLoss(lock, membership))
     }
 
@@ -232,7 +234,9 @@ extension Node {
                 countMax: PendingWrites.countMax),
             NodeQueue(
                 name: "readings of logs", count: logs.readCount, countMax: LogService.readsMax),
-            NodeQueue(name: "effects that nobody has performed", count: effects.count, countMax: 0),
+            NodeQueue(
+                name: "effects that nobody has performed", count: pending.effects.count, countMax: 0
+            ),
             NodeQueue(
                 name: "candidates to steal", count: scheduler.stealer.candidateCount,
                 countMax: table.heldMax + arrays.offeredCount),

@@ -27,6 +27,8 @@ extension Node {
         _ request: NodeRequest, _ id: RequestID, at now: Instant
     ) throws(Refusal) -> [Action] {
         switch request {
+        case .submit(let spec, _, _) where spec.scheduleRole != nil: throw .scheduleAsTask
+        case .schedule(let request): try route(schedule: request, id, at: now)
         case .submit(let spec, let task, let ack):
             try submit(spec, as: task, ack: ack, for: id, at: now)
         case .cancel(let task):
@@ -74,7 +76,7 @@ extension Node {
 
     // MARK: Submissions
 
-    private mutating func submit(
+    mutating func submit(
         _ spec: TaskSpec, as task: TaskID?, ack: AckLevel, for id: RequestID, at now: Instant
     ) throws(Refusal) -> [Action] {
         try checkAdmission()

@@ -9,11 +9,12 @@ extension Node {
         case .send(let bytes, let peer, let channel):
             send(PeerMessage.wrap(table: bytes), to: peer, via: channel, at: now, emit: emit)
         case .persist(let rows, let ticket):
-            emit(.persist(rows, tickets.issue(for: .table(ticket))))
+            emit(.persist(rows, pending.tickets.issue(for: .table(ticket))))
         case .changed(let task):
             index(task, at: now, emit: emit)
             perform(arrays.changed(task, table, at: now), at: now, emit: emit)
-            guard table.record(task)?.isResultPage != true else { break }
+            schedules.changed(task, table)
+            if let record = table.record(task), record.isResultPage || record.isSchedule { break }
             reconsider(task, at: now, emit: emit)
             emit(.observe(.taskChanged(task)))
         case .stored(let task, let copies):
@@ -40,7 +41,7 @@ extension Node {
         case .send(let bytes, let peer):
             send(PeerMessage.wrap(image: bytes), to: peer, via: .stream, at: now, emit: emit)
         case .persist(let rows, let ticket):
-            emit(.persist(rows, tickets.issue(for: .images(ticket))))
+            emit(.persist(rows, pending.tickets.issue(for: .images(ticket))))
         case .store(let command): emit(.image(command))
         case .fetch(let image, let peer): fetch(.image(image), from: peer, at: now, emit: emit)
         case .ready(let image):
@@ -65,7 +66,7 @@ extension Node {
             arrays.setAside(task, at: now)
             return
         }
-        guard !record.isResultPage else { return }
+        guard !record.isResultPage, !record.isSchedule else { return }
         if record.spec.array != nil {
             return arrays.review(
                 task, gate.verdict(of: record), isHeldBack: gate.holdsBack(record), at: now)
@@ -81,8 +82,11 @@ extension Node {
                 return table(.writeAttempt(task, row), at: now, emit: emit)
             }
         }
-        guard arrays.admits(record), gate.mayOffer(record) else { return scheduler.withdraw(task) }
-        scheduler.review(record, membership, at: now, using: &random)
+        let verdict = schedules.verdict(of: record, table, scheduleContext(at: now))
+        guard arrays.admits(record), gate.mayOffer(record), verdict.obstacle == nil else {
+            return scheduler.withdraw(task)
+        }
+        scheduler.review(record, isSkipped: verdict.isSkip, membership, at: now, using: &random)
     }
 
     mutating func reconsiderOpenTasks(at now: Instant, emit: (NodeEffect) -> Void) {
@@ -98,6 +102,7 @@ extension Node {
     ) {
         scheduler.trackHolder(of: task, nil, at: now)
         perform(arrays.collected(task, at: now), at: now, emit: emit)
+        schedules.collected(task)
         index(task, at: now, emit: emit)
         perform(writes.collected(task, table), at: now, emit: emit)
         lock(.collected(births), at: now, emit: emit)

@@ -24,6 +24,7 @@ enum NodeTimer: Sendable {
     /// For `BulkCancels`: the cancel with this number takes its next step.
     case bulkCancel(UInt64)
     case gate(StartGate.Timer)
+    case schedules(Schedules.Timer)
     case queries(TaskQueries.Timer)
     case logs(LogService.Timer)
     case trees(TreeService.Timer)

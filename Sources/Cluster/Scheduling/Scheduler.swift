@@ -122,11 +122,11 @@ struct Scheduler: Sendable {
 
     /// Makes a task a candidate or withdraws it; this node must not hold its newest attempt.
     mutating func review(
-        _ record: TaskRecord, _ membership: Membership, at now: Instant,
+        _ record: TaskRecord, isSkipped: Bool = false, _ membership: Membership, at now: Instant,
         using random: inout SeededGenerator
     ) {
         guard isUnattended(record, membership) else { return withdraw(record.id) }
-        let onlyCloses = record.isCancelRequested || record.state.isTerminal
+        let onlyCloses = record.isCancelRequested || record.state.isTerminal || isSkipped
         guard onlyCloses || eligibility.check(record.spec) == nil else {
             return withdraw(record.id)
         }

@@ -37,6 +37,8 @@ package enum NodeEffect: Sendable {
     /// The node speaks under this key from now on, and its disk says so: keep it in the place of the one
     /// before, and renew whatever was made with that one.
     case keepKey(PublicKey)
+    /// Read the rules of an IANA time zone, then answer `timeZone` in any case.
+    case loadTimeZone(String)
     /// Answer a client's request.
     case reply(RequestID, NodeReply)
     /// End the process with this error: the node must not go on. It wants nothing more from then on.

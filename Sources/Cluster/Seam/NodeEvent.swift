@@ -1,3 +1,4 @@
+package import Cron
 package import Model
 
 /// Everything that can happen to a node.
@@ -27,6 +28,8 @@ package enum NodeEvent: Sendable {
     /// The wall clock shows this now; sent first of all, then every few seconds, and before a
     /// container's `stopped`, which is told by that clock.
     case wallClock(WallTime)
+    /// The answer to `loadTimeZone`; `nil` when the machine lacks the zone.
+    indirect case timeZone(String, ZoneRules?)
     /// How busy the machine really is; sent at least every few seconds.
     case pressure(MachinePressure)
     /// What the running containers use, ordered by ID; sent every few seconds while any runs.

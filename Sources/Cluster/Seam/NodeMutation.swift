@@ -34,6 +34,16 @@ package enum NodeMutation: String, MutationSwitch {
     case forgetsTreesOfUnpagedChunks
     /// Goes on claiming tasks while a bulk cancel is on its way to them.
     case skipsCancelHold
+    /// Skips a run although an attempt of it has begun.
+    case skipsStartedRuns
+    /// Starts a schedule's next run before the last has ended, although overlap is forbidden.
+    case startsOverlappingRuns
+    /// Starts every run that has a record, due or not.
+    case trustsRunRows
+    /// Closes a removed schedule without closing its next run.
+    case removesScheduleOnFlag
+    /// Starts a run that was due during a pause.
+    case firesPausedRuns
     /// Goes by its own wall clock, whatever its peers' clocks show.
     case trustsOwnClock
     /// Starts a delayed task at once.

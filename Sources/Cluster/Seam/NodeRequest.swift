@@ -13,6 +13,8 @@ package enum NodeRequest: Sendable {
     /// Cancel every open task and array that matches; answered by `canceled` once that is on this
     /// node's disk.
     case cancelMatching(TaskFilter)
+    /// Add, change or remove a schedule.
+    indirect case schedule(ScheduleRequest)
     /// Send a signal to a running task, wherever it runs; answered by `accepted` once its node has it.
     case signal(TaskID, Int32)
     /// Read the log of a task's newest attempt, wherever it ran; answered by `log`.

@@ -25,4 +25,6 @@ package enum TableMutation: String, MutationSwitch {
     case collectsNeededParents
     /// An array is collected without its pages and failed chunks.
     case keepsPartsOfCollectedArrays
+    /// A skipped run is collected without the later runs that its close covers.
+    case forgetsSkippedRuns
 }

@@ -31,6 +31,7 @@ extension TableReplica {
     /// Drops the closed tasks that are due and that every member in reach is known to have, or takes
     /// in nothing.
     mutating func collectDue(at now: Instant, emit: (TableEffect) -> Void) {
+        limitRunHistory(at: now)
         // History leaves a tenth of the table free, so that submissions find room.
         let openCount = tasks.count - closed.endedCount - closed.endedParts.rows
         closed.enforceLimits(
@@ -89,6 +90,8 @@ extension TableReplica {
     /// submission of the same.
     mutating func collectedElsewhere(_ id: TaskID, at now: Instant, emit: (TableEffect) -> Void) {
         guard let record = tasks[id], hasRoom(forCollected: record.births) else { return }
+        // The lock does not say which later runs a run's close covered; the peers' tables will.
+        guard record.due == nil else { return }
         drop([record], at: now, emit: emit)
     }
 
@@ -134,6 +137,7 @@ extension TableReplica {
             collect(birth)
             if birthIndex[birth.dot] == record.id { birthIndex.remove(birth.dot) }
         }
+        collectSkippedRuns(of: record)
         outbox.remove(record.id)
         writes.next.changed.append(record.id)
         // The lock has no entry for a page, and need not remember its birth.

@@ -42,7 +42,9 @@ extension TableReplica {
         _ taken: inout TaskRecord.Taken
     ) -> Joined {
         if let sight, sight.fit == .repeated { return .known }
-        if let submission = delta.boxedSubmission, !PartNames.fits(submission.content, delta.id) {
+        if let submission = delta.boxedSubmission?.content,
+            !PartNames.fits(submission, delta.id) || !RunNames.fits(submission, delta.id)
+        {
             return .refused
         }
         let next = revision + 1

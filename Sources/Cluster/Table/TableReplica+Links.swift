@@ -1,7 +1,8 @@
 import CRDT
 package import Model
 
-/// Keeps up the links between records: from arrays to their parts, and from parents to dependents.
+/// Keeps up the links between records: from arrays to their parts, from schedules to their runs, and
+/// from parents to dependents.
 extension TableReplica {
     /// The tasks and arrays without a close that depend on a parent, in rising order.
     package func openDependents(of parent: TaskID) -> [TaskID] {
@@ -18,6 +19,7 @@ extension TableReplica {
             // So the array goes too when only the births of its parts are said to be collected.
             birthIndex.set(record.id, for: PartNames(array: record.id).collectionMark.dot)
         }
+        schedules.update(record)
         // A chunk has its array's dependencies, and the array ends after it.
         if !record.isPart, record.content.close == nil {
             dependents.insert(record.id, dependingOn: submission.content.spec.dependencies)
@@ -41,6 +43,7 @@ extension TableReplica {
     /// Undoes `link` for a record that is gone or has another submission.
     mutating func unlink(_ id: TaskID, _ spec: TaskSpec, at now: Instant) {
         if spec.array != nil { birthIndex.remove(PartNames(array: id).collectionMark.dot) }
+        schedules.remove(id, spec)
         releaseParents(of: id, spec.dependencies, at: now)
         guard let owner = spec.owningArray else { return }
         parts.remove(spec)

@@ -30,6 +30,7 @@ package struct TableReplica: Sendable {
     /// Which task a birth belongs to.
     var birthIndex = DotIndex()
     var parts = PartIndex()
+    var schedules = ScheduleIndex()
     var dependents = DependentIndex()
     var foldRevisions = FoldRevisions()
     /// The mutations whose effects are on this disk.
@@ -122,6 +123,7 @@ package struct TableReplica: Sendable {
         case .closeChunk(let id, let outcome, let token, let wall):
             close(chunk: id, TaskRecord.Close(outcome: outcome, token: token, time: wall), at: now)
         case .fold(let array): fold(array, at: now)
+        case .schedule(let change): write(change, at: now)
         case .received(let bytes, let sender):
             receive(bytes, from: sender, at: now, emit: emit)
         case .compared(let digest, let peer, let isAnswer):
@@ -181,7 +183,7 @@ package struct TableReplica: Sendable {
             found.append(record)
             return true
         }
-        return (found.filter { !$0.isPart }, next)
+        return (found.filter(\.isListed), next)
     }
 
     /// Those of some images that tasks need which have not ended.
@@ -221,9 +223,9 @@ package struct TableReplica: Sendable {
 
     /// The tasks whose ID begins or ends with this text, without regard to case; in rising order.
     ///
-    /// Parts of arrays are left out.
+    /// Schedules and parts of arrays are left out.
     package func ids(matching fragment: String) -> [TaskID] {
-        func isTask(_ id: TaskID) -> Bool { tasks[id]?.isPart == false }
+        func isTask(_ id: TaskID) -> Bool { tasks[id]?.isListed == true }
         if let id = TaskID(fragment) { return isTask(id) ? [id] : [] }
         guard let pattern = TaskIDPattern(fragment) else { return [] }
         var found: Set<TaskID> = []
@@ -232,7 +234,7 @@ package struct TableReplica: Sendable {
                 guard id <= range.upperBound, found.count < TableReplica.matchesMax else {
                     return false
                 }
-                if !record.isPart { found.insert(id) }
+                if record.isListed { found.insert(id) }
                 return true
             }
         }
@@ -244,7 +246,7 @@ package struct TableReplica: Sendable {
     /// Counts a task in the state that it is in now, and no longer in the one before.
     mutating func countState(of id: TaskID) {
         guard let position = tasks.position(of: id) else { return }
-        let state = tasks[position].isPart ? nil : tasks[position].state
+        let state = tasks[position].isListed ? tasks[position].state : nil
         let before = tasks[position].countedState
         guard state != before else { return }
         uncount(before)

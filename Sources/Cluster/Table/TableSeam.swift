@@ -20,6 +20,8 @@ package enum TableEvent: Sendable {
     case closeChunk(ChunkID, TaskOutcome, token: FencingToken?, wall: WallTime)
     /// Add the results of an array's closed chunks to its summary and pages.
     case fold(TaskID)
+    /// Give a schedule's run its record, or pause or resume a schedule.
+    indirect case schedule(ScheduleWrite)
     /// The lock says that the task was collected: it goes, with the births that are known here.
     case collectedElsewhere(TaskID)
     /// A message of another node's table arrived; the sender is verified, the content is not.

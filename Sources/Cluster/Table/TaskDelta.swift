@@ -18,6 +18,7 @@ struct TaskDelta: Hashable, Sendable {
     /// Births besides that of the submission.
     var births: [BirthDot] = []
     var boxedFolded: Box<TaskRecord.Folded>?
+    var boxedPause: Box<PauseRegister>?
     var unknown = UnknownFields()
     var dots: DotList = []
 
@@ -38,6 +39,7 @@ struct TaskDelta: Hashable, Sendable {
         }
         unknown = record.unknown
         folded = record.content.folded
+        boxedPause = record.content.pause
         dots = record.dots
     }
 
@@ -70,6 +72,10 @@ struct TaskDelta: Hashable, Sendable {
             births.append(birth)
         }
         if let theirs = later.boxedFolded { folded.join(theirs.content) }
+        if var theirs = later.boxedPause?.content {
+            if let own = boxedPause { theirs.join(own.content) }
+            boxedPause = Box(theirs)
+        }
         unknown.join(later.unknown)
         for dot in later.dots where dots.count <= TaskRecord.dotsMax && !dots.contains(dot) {
             dots.append(dot)
@@ -145,6 +151,7 @@ extension TaskDelta: WireCodable {
         static let patches: UInt64 = 7
         static let summary: UInt64 = 8
         static let page: UInt64 = 9
+        static let pause: UInt64 = 10
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -188,11 +195,13 @@ extension TaskDelta: WireCodable {
             let sorted = patches.keys.sorted().compactMap { patches[$0] }
             fields.field(Tag.patches) { $0.list(sorted) { $1.encode(into: &$0) } }
         }
-        guard let folded = boxedFolded?.content else { return }
-        if !folded.summary.isEmpty {
-            fields.field(Tag.summary) { folded.summary.encode(into: &$0) }
+        if let folded = boxedFolded?.content {
+            if !folded.summary.isEmpty {
+                fields.field(Tag.summary) { folded.summary.encode(into: &$0) }
+            }
+            if !folded.page.isEmpty { fields.field(Tag.page) { folded.page.encode(into: &$0) } }
         }
-        if !folded.page.isEmpty { fields.field(Tag.page) { folded.page.encode(into: &$0) } }
+        if let boxedPause { fields.field(Tag.pause) { boxedPause.content.encode(into: &$0) } }
     }
 
     /// Sorted and by origin, each named once; their order of arrival is a node's own affair.
@@ -248,6 +257,7 @@ extension TaskDelta: WireCodable {
                 }
             case Tag.summary: folded.summary = try ArraySummary(from: &content)
             case Tag.page: folded.page = try ResultPage(from: &content)
+            case Tag.pause: boxedPause = Box(try PauseRegister(from: &content))
             default:
                 _ = content.rest()
                 return false

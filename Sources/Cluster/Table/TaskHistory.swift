@@ -131,12 +131,15 @@ struct TaskHistory: Sendable {
         var open = parts
         open -= endedParts
         for _ in 0..<stepsMax {
-            guard let rank = nextOverLimit(room: room, open: open), let entry = take(rank) else {
-                return
-            }
-            // Otherwise its timer is already set for the time when it stops being safe.
-            if entry.safeUntil <= now { timers.insert(rank.id, due: now) }
+            guard let rank = nextOverLimit(room: room, open: open) else { return }
+            evict(rank, at: now)
         }
+    }
+
+    /// Marks a task for collection, unless it is marked already.
+    mutating func evict(_ rank: Rank, at now: Instant) {
+        // Otherwise its timer is already set for the time when it stops being safe.
+        if let entry = take(rank), entry.safeUntil <= now { timers.insert(rank.id, due: now) }
     }
 
     /// Takes the next timer that has fired; ask `isDue` what it means.

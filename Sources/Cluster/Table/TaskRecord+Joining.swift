@@ -158,6 +158,7 @@ extension TaskRecord.Content {
         if let theirs = delta.boxedClose, join(close: theirs) { isRestNew = true }
         if !delta.unknown.isEmpty, unknown.join(delta.unknown) { isRestNew = true }
         if join(folded: delta, &taken) { isRestNew = true }
+        if let theirs = delta.boxedPause, join(pause: theirs.content) { isRestNew = true }
         var isRowNew = false
         for row in delta.rows where rows.join(HeldRow(row)) { isRowNew = true }
         guard isRestNew || isRowNew else { return }
@@ -186,6 +187,13 @@ extension TaskRecord.Content {
         taken.hasFolded = joined.join(theirs.content.fitted(to: submission.content.spec))
         if taken.hasFolded { folded = joined }
         return taken.hasFolded
+    }
+
+    private mutating func join(pause theirs: PauseRegister) -> Bool {
+        var joined = pause?.content ?? PauseRegister()
+        guard joined.join(theirs) else { return false }
+        pause = Box(joined)
+        return true
     }
 
     /// There is one close; should two ever meet, everybody keeps the one whose bytes are smaller.
@@ -234,6 +242,7 @@ extension TaskRecord.Content {
         rest.births = manyBirths.filter { $0 != submission.content.birth }
         rest.unknown = unknown
         rest.folded = folded
+        rest.boxedPause = pause
         return Fingerprint.of(rest.contentBytes)
     }
 }

@@ -37,6 +37,7 @@ package struct TaskRecord: Sendable {
         var manyBirths: [BirthDot] = []
         var unknown = UnknownFields()
         var folded = Folded()
+        var pause: Box<PauseRegister>?
     }
 
     /// What a record holds; what every change touches stands together, so that few lines of memory
@@ -90,6 +91,12 @@ package struct TaskRecord: Sendable {
         var folded: Folded {
             get { rarities?.content.folded ?? Folded() }
             set { change { $0.folded = newValue } }
+        }
+
+        /// Whether a schedule is paused; `nil` until it first is.
+        var pause: Box<PauseRegister>? {
+            get { rarities?.content.pause }
+            set { change { $0.pause = newValue } }
         }
 
         private mutating func change(_ body: (inout Rarities) -> Void) {

@@ -16,6 +16,8 @@ struct TaskRetry: Sendable {
     init(of task: TaskStatus, incomplete: MemberIndices, only member: UInt32? = nil) throws(Refusal)
     {
         spec = task.spec
+        // The retry of a schedule's run is an ordinary task.
+        spec.scheduleRole = nil
         if let member {
             guard incomplete.position(of: member) != nil else {
                 throw Refusal(

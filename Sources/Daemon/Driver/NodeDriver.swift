@@ -268,6 +268,8 @@ final class NodeDriver: @unchecked Sendable {
             call(id, container, key, command)
         case .keepKey(let key):
             keep(key)
+        case .loadTimeZone(let name):
+            Task { [self] in report(.timeZone(name, try? ZoneDatabase.system.rules(named: name))) }
         case .reply(let request, let reply):
             replies.removeValue(forKey: request)?.succeed(reply)
         case .observe(let observation):

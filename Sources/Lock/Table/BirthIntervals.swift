@@ -16,6 +16,14 @@ struct BirthIntervals: Hashable, Sendable {
         return index < ranges.count && ranges[index].contains(dot.sequence)
     }
 
+    /// The first dot from this one on, with the same origin, that is not in the set.
+    func firstMissing(from dot: BirthDot) -> BirthDot {
+        guard contains(dot), let ranges = intervals[dot.origin] else { return dot }
+        let last = ranges[BirthIntervals.firstEnding(atOrAfter: dot.sequence, in: ranges)]
+            .upperBound
+        return BirthDot(origin: dot.origin, sequence: last.saturatingAdding(1))
+    }
+
     /// Adds all dots of an interval.
     mutating func insert(_ interval: ClosedRange<UInt64>, of origin: BootID) {
         var ranges = intervals[origin] ?? []

@@ -1,5 +1,4 @@
 import CRDT
-import Gossip
 package import Model
 
 /// The IDs and births of an array's parts: its chunks and its result pages.
@@ -55,15 +54,7 @@ package struct PartNames: Hashable, Sendable {
     }
 
     private static func hash(_ array: TaskID, sequence: UInt64) -> Wide128 {
-        var message = ByteWriter(reservingBytes: 48)
-        message.raw("magpie array part".utf8)
-        message.wide(array.value)
-        message.fixed64(sequence)
-        let digest = Hash.blake2b(message.bytes)
-        func word(_ range: Range<Int>) -> UInt64 {
-            digest[range].reduce(0) { $0 << 8 | UInt64($1) }
-        }
-        return Wide128(high: word(0..<8), low: word(8..<16))
+        Wide128(hashing: "magpie array part", array, sequence)
     }
 
     /// Whether a submission may stand under an ID: a part must have its derived ID and birth.

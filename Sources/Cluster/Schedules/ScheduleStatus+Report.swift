@@ -1,0 +1,57 @@
+import Cron
+import Model
+
+/// Tells users what a schedule has done and will do.
+extension ScheduleStatus {
+    /// Describes a schedule; `rules` and `next` are `nil` if this version can't read its expression.
+    init(
+        _ record: TaskRecord, _ rules: RunRules?, next: UInt64?, _ table: TableReplica,
+        _ context: ScheduleContext
+    ) {
+        self.init(
+            id: record.id, spec: record.spec, submitted: record.submitted,
+            isPaused: record.pause.isPaused,
+            isRemoved: record.isCancelRequested || record.outcome != nil,
+            openRuns: table.schedules.openRuns(of: record.id))
+        guard let rules, let next else {
+            obstacle = "this node's version can't read the cron expression; upgrade it"
+            return
+        }
+        lastRun = LastRun(rules, next: next)
+        guard !isPaused, !isRemoved else { return }
+        guard let zone = rules.zone else {
+            obstacle = rules.obstacle
+            return
+        }
+        let latest = max(zone.latestDue(at: rules.time ?? context.wall), rules.calendar.start)
+        nextRun = rules.calendar.expression.next(after: latest).map(zone.instant)
+        obstacle =
+            context.disagreement.map { "this node starts no run: \($0)" }
+            ?? ScheduleStatus.blockingRun(rules, next: next, latest: latest)
+    }
+
+    /// Names the run behind which a due one waits, if one does.
+    private static func blockingRun(_ rules: RunRules, next: UInt64, latest: LocalMinute) -> String?
+    {
+        guard let due = rules.calendar.due(next),
+            let run = rules.table.record(rules.calendar.names.id(due: due)), run.outcome == nil
+        else { return nil }
+        if run.awaitsVerdict { return rules.verdict(of: run, due: due, mutation: nil).obstacle }
+        guard rules.calendar.count(from: due, through: latest) > 1 else { return nil }
+        let verb = rules.policy.overlap == .forbid ? "end" : "start"
+        return "a run is due, and waits for run \(run.id) to \(verb)"
+    }
+}
+
+extension ScheduleStatus.LastRun {
+    fileprivate init?(_ rules: RunRules, next: UInt64) {
+        let runs = rules.table.runs(of: rules.schedule.id)
+        let run = runs.last { $0.due != nil && $0.isListed }
+        guard let due = run?.due ?? (rules.isRemoved ? nil : rules.calendar.due(next - 1)) else {
+            return nil
+        }
+        self.init(
+            due: due, time: rules.zone?.instant(of: due), task: run?.id, state: run?.state,
+            skip: run?.skip)
+    }
+}

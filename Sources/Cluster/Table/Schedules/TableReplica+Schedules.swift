@@ -1,0 +1,100 @@
+import CRDT
+import Model
+
+/// A change that a node makes to a schedule's records.
+package struct ScheduleWrite: Sendable {
+    enum Kind: Sendable {
+        /// Give a run its record, unless it has one or was collected.
+        case run(TaskID, TaskRecord.Submission)
+        /// Join a pause or a resume into a schedule.
+        case pause(TaskID, PauseRegister)
+    }
+
+    let kind: Kind
+}
+
+/// What only schedules and their runs have.
+extension TaskRecord {
+    /// Whether this is a schedule, which never runs.
+    package var isSchedule: Bool { content.submission.content.spec.schedule != nil }
+
+    /// The local time at which this is due, if it is a scheduled run.
+    var due: LocalMinute? {
+        guard case .run(_, _, let due) = content.submission.content.spec.scheduleRole else {
+            return nil
+        }
+        return due
+    }
+
+    /// The runs that this scheduled run's close has skipped, if any.
+    package var skip: RunSkip? { due == nil ? nil : outcome.flatMap(RunSkip.init) }
+
+    /// Whether users see this among their tasks; the run that ends a schedule was never due.
+    var isListed: Bool { !isPart && !isSchedule && skip?.cause != .removed }
+
+    /// Whether some attempt's program has started.
+    var hasStarted: Bool { content.rows.values.contains { $0.row.started != nil } }
+
+    var pause: PauseRegister { content.pause?.content ?? PauseRegister() }
+}
+
+/// Writes, finds and collects the records of schedules and their runs.
+extension TableReplica {
+    mutating func write(_ write: ScheduleWrite, at now: Instant) {
+        switch write.kind {
+        case .pause(let id, let register):
+            mutate(id, at: now) { $0.boxedPause = Box(register) }
+        case .run(let id, let submission):
+            guard tasks[id] == nil, !isCollected(submission.birth) else { return }
+            var delta = TaskDelta(id: id, dots: [drawDot()])
+            delta.submission = submission
+            joinOwn(delta, at: now)
+        }
+    }
+
+    // MARK: Queries
+
+    /// The schedules' records in rising order, removed ones too.
+    var scheduleRecords: [TaskRecord] { schedules.schedules.sorted().compactMap { tasks[$0] } }
+
+    /// A schedule's runs that have a record, manual ones too, in rising order.
+    func runs(of schedule: TaskID) -> [TaskRecord] {
+        schedules.runs(of: schedule).compactMap { tasks[$0] }
+    }
+
+    /// Those of them without a close.
+    func openRuns(of schedule: TaskID) -> [TaskRecord] {
+        schedules.openRuns(of: schedule).compactMap { tasks[$0] }
+    }
+
+    /// The end of the stretch of collected births that has this one; `nil` if it is not collected.
+    func lastCollected(from birth: BirthDot) -> UInt64? {
+        guard isCollected(birth) else { return nil }
+        return collected.interval(joining: birth.sequence...birth.sequence, of: birth.origin.value)
+            .upperBound
+    }
+
+    // MARK: Collection
+
+    /// Collects the runs that a skip covers in the same step as the run that has the skip.
+    ///
+    /// A node that learned only of the first would take the second for the next one to start.
+    mutating func collectSkippedRuns(of record: TaskRecord) {
+        guard let skip = record.skip, !configuration.mutation.isOn(.forgetsSkippedRuns) else {
+            return
+        }
+        collect(skip.sequences(from: record.birth.sequence), of: record.birth.origin.value)
+    }
+
+    /// Takes each schedule's older runs out of the history, so that they displace no other tasks.
+    mutating func limitRunHistory(at now: Instant) {
+        let historyCount = configuration.history.countMax ?? configuration.tasksMax
+        for schedule in schedules.takeGrown() {
+            let ended = runs(of: schedule).compactMap { run in
+                run.closed.map { TaskHistory.Rank(closed: $0, id: run.id) }
+            }
+            let kept = schedules.keptRunCount(historyCount: historyCount)
+            for rank in ended.sorted().dropLast(kept) { closed.evict(rank, at: now) }
+        }
+    }
+}
