@@ -30,7 +30,8 @@ struct ClientCommand: AsyncParsableCommand {
             RunCommand.self, NodesCommand.self, ListCommand.self, StatusCommand.self,
             LogsCommand.self, CopyCommand.self, EventsCommand.self, CancelCommand.self,
             WaitCommand.self, RetryCommand.self,
-            WhyCommand.self, KillCommand.self, StatsCommand.self, ExecCommand.self,
+            WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
+            ExecCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,
         ])
 

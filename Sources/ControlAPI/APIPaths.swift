@@ -6,6 +6,8 @@ package enum APIPaths {
     package static let nodes = "/v1/nodes"
     /// Changes of tasks and members, as server-sent events.
     package static let events = "/v1/events"
+    /// What each submitter's tasks have taken of the cluster.
+    package static let usage = "/v1/usage"
     /// Join tokens: `POST` makes one.
     package static let tokens = "/v1/tokens"
     /// Tokens for this API: `POST` makes one.

@@ -47,6 +47,7 @@ package enum ControlAPIDecoders {
             _ = try? request.ack.map { try Quantities.ack($0) }
             _ = try? request.spec.spec().encoded
         },
+        json(SubmitterUsage.self),
         json(TaskView.self),
         json(TerminalView.self),
         json(TokenRequest.self),
@@ -55,6 +56,7 @@ package enum ControlAPIDecoders {
         json(TreeCopyProgress.self),
         json(TreeCopyRequest.self),
         json(TreeView.self) { _ = try? $0.tree() },
+        json(UsageReport.self),
         json(UsageView.self),
         json(WhyView.self),
         ByteDecoder(String(reflecting: UnknownFields.self), .unwritten) { bytes in

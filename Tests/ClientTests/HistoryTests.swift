@@ -88,12 +88,13 @@ import Testing
         tasks[0].name = String(repeating: "n", count: 63)
         tasks[0].command = ["echo", "\u{1B}[2J", String(repeating: "語", count: 99)]
         (tasks[1].state, tasks[1].exitCode) = ("failed", 3)
+        tasks[1].submitter = "continuous-integration"
         var rows = tasks.map { CompactTaskTable.row(of: $0, now: HistoryTests.now) }
         #expect(
-            CompactTaskTable.lines(of: rows, width: 72) == [
-                "ID            STATE       AGE  TIME   NODE  NAME        COMMAND",
-                #"000000000001  running     2d   2d07h  a     nnnnnnnnn…  echo \x1b[2J 語…"#,
-                "000000000002  failed (3)  3h   3h05m  a     cafe        make all",
+            CompactTaskTable.lines(of: rows, width: 84) == [
+                "ID            STATE       AGE  TIME   SUBMITTER   NODE  NAME        COMMAND",
+                #"000000000001  running     2d   2d07h  -           a     nnnnnnnnn…  echo \x1b[2J 語…"#,
+                "000000000002  failed (3)  3h   3h05m  continuou…  a     cafe        make all",
             ])
         rows[1][0] = "02" + rows[0][0].dropFirst(2)
         #expect(CompactTaskTable.lines(of: rows, width: 200)[2].hasPrefix(rows[1][0]))

@@ -13,7 +13,8 @@ struct EventsCommand: AsyncParsableCommand {
             With an ID, shows the task's submission, each attempt with its node and fencing \
             token, and its result. Timestamps come from each node's own clock.
 
-            Without an ID, streams changes to all tasks and nodes until interrupted.
+            Without an ID, streams changes to all tasks and nodes until interrupted. With \
+            --name, --label, --mine or --submitter, streams only changes to the selected tasks.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -24,7 +25,12 @@ struct EventsCommand: AsyncParsableCommand {
     @Flag(
         name: [.customShort("f"), .long], help: "Keep printing new events until the task finishes.")
     var follow = false
+    @OptionGroup var selector: TaskSelector
     @Argument(help: "Task ID, or a unique prefix or suffix.") var id: String?
+
+    func validate() throws {
+        if let id { try selector.check([id]) }
+    }
 
     func run() async throws {
         try await reporting {
@@ -75,14 +81,21 @@ struct EventsCommand: AsyncParsableCommand {
     }
 
     private func followCluster(_ connection: Connection) async throws {
+        let submitter = try await selector.owner.name(on: connection)
         for try await data in try await stream(connection, APIPaths.events) {
+            let task = try? JSONDecoder().decode(TaskView.self, from: data)
+            if selector.isGiven {
+                guard let task, submitter == nil || task.submitter == submitter,
+                    selector.choice.contains(name: task.name, labels: task.labels ?? [])
+                else { continue }
+            }
             switch output {
             case .json: try Output.line(JSONText(data), isFollowed: true)
             case .table:
-                if let task = try? JSONDecoder().decode(TaskView.self, from: data) {
-                    try Output.line(
-                        "\(task.id)  \(TaskEvent.latest(of: task)?.line ?? task.state)",
-                        isFollowed: true)
+                if let task {
+                    var event = TaskEvent.latest(of: task)
+                    event?.submitter = task.submitter
+                    try Output.line("\(task.id)  \(event?.line ?? task.state)", isFollowed: true)
                 } else if let node = try? JSONDecoder().decode(NodeView.self, from: data) {
                     try Output.line("node \(node.name) is \(node.state)", isFollowed: true)
                 }
@@ -123,9 +136,11 @@ struct TaskEvent: Codable, Hashable {
     var token: String?
     var exitCode: Int32?
     var reason: String?
+    /// Who submitted the task; in its history, only on the event `submitted`.
+    var submitter: String?
 
     enum CodingKeys: String, CodingKey {
-        case time, event, attempt, node, token, reason
+        case time, event, attempt, node, token, reason, submitter
         case exitCode = "exit_code"
     }
 
@@ -136,6 +151,7 @@ struct TaskEvent: Codable, Hashable {
         if let node { words.append("node=\(node)") }
         if let token { words.append("token=\(token)") }
         if let exitCode { words.append("exit=\(exitCode)") }
+        if let submitter { words.append("submitter=\(submitter)") }
         if let reason, !reason.isEmpty { words.append("(\(reason))") }
         return words.joined(separator: "  ")
     }
@@ -149,7 +165,7 @@ struct TaskEvent: Codable, Hashable {
 
     /// All that is known to have happened, attempt by attempt.
     static func history(of task: TaskView) -> [TaskEvent] {
-        var events = [TaskEvent(time: task.submitted, event: "submitted")]
+        var events = [TaskEvent(time: task.submitted, event: "submitted", submitter: task.submitter)]
         if task.array != nil, let started = task.started {
             events.append(TaskEvent(time: started, event: "started"))
         }

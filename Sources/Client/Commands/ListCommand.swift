@@ -14,7 +14,7 @@ struct ListCommand: AsyncParsableCommand {
             line, with its members by state before the command.
 
             Examples:
-              client list --since 2h
+              client list --mine --since 2h
               client list --state running --label team=ml -o wide
             """, aliases: ["ps"])
 
@@ -113,8 +113,8 @@ struct ListCommand: AsyncParsableCommand {
         async throws -> Int
     {
         let start = try since.map { try WallTime(option: "since", $0, now: .now) }
-        return try await connection.forEachTask(
-            in: state, selector.choice, window: TaskWindow(since: start, limit: limit), take)
+        return try await selector.forEachTask(
+            in: state, window: TaskWindow(since: start, limit: limit), connection, take)
     }
 
     /// The rows of all unfinished tasks and of those that finished last; each begins with the ID.

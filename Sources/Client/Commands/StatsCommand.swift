@@ -17,6 +17,7 @@ struct StatsCommand: AsyncParsableCommand {
     @OptionGroup var list: ListOptions
     @Flag(name: [.customShort("f"), .long], help: "Take a new sample every second.")
     var follow = false
+    @OptionGroup var selector: TaskSelector
     @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
     var ids: [String] = []
 
@@ -27,6 +28,10 @@ struct StatsCommand: AsyncParsableCommand {
     private struct Mark {
         var time: ContinuousClock.Instant
         var cpuSeconds: Double
+    }
+
+    func validate() throws {
+        if selector.isGiven { try selector.check(ids) }
     }
 
     func run() async throws {
@@ -46,7 +51,7 @@ struct StatsCommand: AsyncParsableCommand {
     private func measure(_ connection: Connection) async throws -> [StatsView] {
         var wanted = ids
         if ids.isEmpty {
-            try await connection.forEachTask(in: [.running]) { wanted.append($0.id) }
+            try await selector.forEachTask(in: [.running], connection) { wanted.append($0.id) }
         }
         var stats: [StatsView] = []
         for id in wanted {

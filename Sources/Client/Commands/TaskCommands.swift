@@ -127,10 +127,11 @@ struct CancelCommand: AsyncParsableCommand {
             members, and starts no more.
 
             Canceling a task twice is not an error. Canceling a task that finished in another way \
-            is. --name and --label select only unfinished tasks.
+            is. --name, --label, --mine and --submitter select only unfinished tasks.
 
-            Example:
+            Examples:
               client cancel --label batch=42
+              client cancel --mine
             """)
 
     @OptionGroup var common: CommonOptions
@@ -150,12 +151,12 @@ struct CancelCommand: AsyncParsableCommand {
     /// Has the node cancel all selected tasks at once; `false` if it is too old for that.
     private func cancelSelected(_ connection: Connection) async throws -> Bool {
         let selector = targets.selector
+        var request = CancelRequest(names: selector.name, labels: selector.label)
+        request.submitter = try await selector.owner.name(on: connection)
         let last: CancelFrame?
         do {
-            last = try await connection.readFrames(
-                APIPaths.bulkCancel, method: .POST,
-                CancelRequest(names: selector.name, labels: selector.label)
-            ) { (frames: [CancelFrame]) in frames.first { $0.count != nil || $0.error != nil } }
+            last = try await connection.readFrames(APIPaths.bulkCancel, method: .POST, request) {
+                (frames: [CancelFrame]) in frames.first { $0.count != nil || $0.error != nil } }
         } catch let error as ServerError where [404, 405].contains(error.status) {
             return false
         }
@@ -174,8 +175,9 @@ struct WaitCommand: AsyncParsableCommand {
         discussion: """
             Prints the final state of each task, and exits with the exit code of the first listed \
             task that failed. With several tasks, each line starts with the task ID. A name in \
-            place of an ID means the newest task of that name. --name and --label select all \
-            matching tasks, including finished ones that are still retained.
+            place of an ID means the newest task of that name. --name, --label, --mine and \
+            --submitter select all matching tasks, including finished ones that are still \
+            retained.
 
             Example:
               client wait --label batch=42

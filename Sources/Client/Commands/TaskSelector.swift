@@ -2,7 +2,7 @@ import ArgumentParser
 import ControlAPI
 import Model
 
-/// Options that select tasks by name or label.
+/// Options that select tasks by name, label or submitter.
 struct TaskSelector: ParsableArguments {
     @Option(help: "Select tasks with this name. Repeat to match any of several names.") var name:
         [String] = []
@@ -12,18 +12,30 @@ struct TaskSelector: ParsableArguments {
             "Select tasks with this label. Repeat to require several labels.",
             valueName: "key[=value]"))
     var label: [String] = []
+    @OptionGroup var owner: SubmitterOptions
 
     var choice: TaskFilter { TaskFilter(names: name, labels: label) }
 
-    var isGiven: Bool { !name.isEmpty || !label.isEmpty }
+    var isGiven: Bool { !name.isEmpty || !label.isEmpty || owner.isGiven }
 
     /// Tasks are named one way: what both together mean, everybody would guess otherwise.
     func check(_ ids: [String]) throws {
         guard isGiven != ids.isEmpty else { return }
         throw ValidationError(
             isGiven
-                ? "Specify either task IDs or --name and --label, not both."
-                : "Specify the tasks by ID, --name or --label.")
+                ? "Specify either task IDs or --name, --label, --mine and --submitter, not both."
+                : "Specify the tasks by ID, --name, --label, --mine or --submitter.")
+    }
+
+    /// Hands over the selected tasks in some states, and returns how many `window` leaves out.
+    @discardableResult
+    func forEachTask(
+        in states: [TaskState], window: TaskWindow = TaskWindow(), _ connection: Connection,
+        _ take: (TaskView) throws -> Void
+    ) async throws -> Int {
+        try await connection.forEachTask(
+            in: states, choice, submitter: try await owner.name(on: connection), window: window,
+            take)
     }
 
     /// The tasks with these IDs, or those in some states that are called so.
@@ -35,7 +47,7 @@ struct TaskSelector: ParsableArguments {
         guard isGiven else { return ids }
         var found: [String] = []
         _ = try await reporting {
-            try await connection.forEachTask(in: states, choice) { found.append($0.id) }
+            try await forEachTask(in: states, connection) { found.append($0.id) }
         }
         guard found.isEmpty else { return found }
         throw absence(in: states)
@@ -43,14 +55,14 @@ struct TaskSelector: ParsableArguments {
 
     /// The error for a selection that matches no task in some states.
     func absence(in states: [TaskState]) -> ClientFailure {
-        let called = (name.map { "--name \($0)" } + label.map { "--label \($0)" })
+        let called = (name.map { "--name \($0)" } + label.map { "--label \($0)" } + owner.words)
             .joined(separator: " ")
         let states = states.isEmpty ? "" : " is \(states.map(\.rawValue).joined(separator: " or "))"
         return ClientFailure("no task with \(called)\(states.isEmpty ? " was found" : states)")
     }
 }
 
-/// The tasks that a command acts on: IDs, or else a selection by name or label.
+/// The tasks that a command acts on: IDs, or else a selection by name, label or submitter.
 struct TaskTargets: ParsableArguments {
     @OptionGroup var selector: TaskSelector
     @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))

@@ -119,6 +119,15 @@ struct Connection: Sendable {
         return APIPaths.task(fragment)
     }
 
+    /// A path with query parameters, whose values are percent-encoded.
+    static func path(_ path: String, _ parameters: [(String, String)]) -> String {
+        let query = parameters.map { name, value in
+            let escaped = value.addingPercentEncoding(withAllowedCharacters: .alphanumerics)
+            return "\(name)=\(escaped ?? value)"
+        }.joined(separator: "&")
+        return query.isEmpty ? path : "\(path)?\(query)"
+    }
+
     /// What to say when the node is too old to do something, such as `transfer files`.
     func upgradeAdvice(for action: String) -> String {
         "the node at \(name) runs a version that cannot \(action); upgrade the daemon on every node"
@@ -156,18 +165,15 @@ struct Connection: Sendable {
     /// - Throws: `Unreachable`, also when only a part of them has come.
     @discardableResult
     func forEachTask(
-        in states: [TaskState] = [], _ choice: TaskFilter = TaskFilter(),
+        in states: [TaskState] = [], _ choice: TaskFilter = TaskFilter(), submitter: String? = nil,
         window: TaskWindow = TaskWindow(), _ take: (TaskView) throws -> Void
     ) async throws -> Int {
-        let parameters =
+        var parameters =
             states.map { ("state", $0.rawValue) } + choice.names.map { ("name", $0) }
             + choice.labels.map { ("label", $0) } + window.parameters
-        let wanted = parameters.map { name, value in
-            let escaped = value.addingPercentEncoding(withAllowedCharacters: .alphanumerics)
-            return "\(name)=\(escaped ?? value)"
-        }.joined(separator: "&")
+        if let submitter { parameters.append(("submitter", submitter)) }
         let response = try await send(
-            .GET, wanted.isEmpty ? APIPaths.tasks : "\(APIPaths.tasks)?\(wanted)", nil,
+            .GET, Connection.path(APIPaths.tasks, parameters), nil,
             accept: APIPaths.frames, timeout: Connection.answerWait)
         // A node of an earlier version knows neither names nor windows, and sends all tasks.
         let omittedCount = response.headers.first(name: TaskWindow.omittedHeader).flatMap {

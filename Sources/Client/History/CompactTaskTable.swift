@@ -3,11 +3,13 @@ import Model
 
 /// The table of `client list` on a terminal: short IDs, ages and run times within its width.
 enum CompactTaskTable {
-    private static let header = ["ID", "STATE", "AGE", "TIME", "NODE", "NAME", "COMMAND"]
-    private static let (nodeColumn, nameColumn, commandColumn) = (4, 5, 6)
-    /// Node and task names are cut, down to `nameWidthMin`, to leave this much for commands.
+    private static let header = [
+        "ID", "STATE", "AGE", "TIME", "SUBMITTER", "NODE", "NAME", "COMMAND",
+    ]
+    private static let (nameColumns, commandColumn) = (4...6, 7)
+    /// Names of submitters, nodes and tasks are cut, down to `nameWidthMin`, to leave this much for commands.
     private static let commandWidthWanted = 16
-    private static let nameWidthMin = 8
+    private static let nameWidthMin = 9
     /// No terminal shows more of a command than this.
     private static let commandLengthMax = 512
 
@@ -28,7 +30,7 @@ enum CompactTaskTable {
             task.id, state,
             WallTime(api: task.submitted).map { DurationText.rough(now - $0) } ?? "-",
             task.runTime(at: now).map(DurationText.precise) ?? "-",
-            task.node ?? "-", task.name ?? "-",
+            task.submitter ?? "-", task.node ?? "-", task.name ?? "-",
             ArrayText.prefix(of: task) + command.prefix(commandLengthMax),
         ]
     }
@@ -46,12 +48,13 @@ enum CompactTaskTable {
         }
         widths[commandColumn] = min(widths[commandColumn], commandWidthWanted)
         while widths.reduce(0, +) + 2 * commandColumn > width {
-            let wider = widths[nodeColumn] >= widths[nameColumn] ? nodeColumn : nameColumn
-            guard widths[wider] > nameWidthMin else { break }
-            widths[wider] -= 1
+            guard let widest = nameColumns.max(by: { widths[$0] < widths[$1] }),
+                widths[widest] > nameWidthMin
+            else { break }
+            widths[widest] -= 1
         }
         for index in table.rows.indices {
-            for column in [nodeColumn, nameColumn] {
+            for column in nameColumns {
                 table.rows[index][column] = Screen.cut(
                     table.rows[index][column], to: widths[column])
             }

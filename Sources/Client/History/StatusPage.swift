@@ -36,7 +36,7 @@ struct StatusPage {
         if !task.reason.isEmpty { lines.append(task.reason) }
         if let usage = task.usage { lines.append(UsageText.line(usage)) }
         if let waitsFor = task.waitsFor { lines.append(waitsFor) }
-        lines += StatusPage.lines(of: arrayFields + dependencyFields + files)
+        lines += StatusPage.lines(of: queueFields + arrayFields + dependencyFields + files)
         return task.attempts.isEmpty ? lines : lines + [""] + TaskTable.lines(of: task.attempts)
     }
 
@@ -62,7 +62,15 @@ struct StatusPage {
             ("Reason", task.reason),
             ("Waiting", isWaiting ? "for a node; see: \(command("why", shortID))" : task.waitsFor),
             ("Command", task.command.map(RunLine.quoted).joined(separator: " ")),
-            ("Image", task.spec?.image), ("Node", task.node),
+            ("Image", task.spec?.image), ("Node", task.node), ("Submitter", task.submitter),
+        ] + queueFields
+    }
+
+    /// A priority other than the default, and the schedule that the task is a run of.
+    private var queueFields: [Field] {
+        [
+            ("Priority", task.priority.flatMap { $0 == 0 ? nil : "\($0)" }),
+            ("Schedule", task.schedule),
         ]
     }
 

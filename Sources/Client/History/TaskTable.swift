@@ -2,11 +2,11 @@ import ControlAPI
 
 /// The tables of tasks and attempts with full IDs and timestamps.
 ///
-/// Scripts read them from pipes, so their columns must not change.
+/// Scripts read them from pipes, so a new column goes at the end.
 enum TaskTable {
     static func header(isWide: Bool) -> [String] {
         ["ID", "STATE", "EXIT", "NODE", "ATTEMPT", "SUBMITTED", "NAME", "COMMAND"]
-            + (isWide ? ["LABELS", "TOKEN", "STARTED", "ENDED", "REASON"] : [])
+            + (isWide ? ["LABELS", "TOKEN", "STARTED", "ENDED", "REASON"] : []) + ["SUBMITTER"]
     }
 
     static func row(of task: TaskView, isWide: Bool) -> [String] {
@@ -26,7 +26,7 @@ enum TaskTable {
                 task.reason.isEmpty ? "-" : task.reason,
             ]
         }
-        return row
+        return row + [task.submitter ?? "-"]
     }
 
     static func lines(of rows: [[String]], isWide: Bool) -> [String] {

@@ -19,6 +19,9 @@ struct ArrayReport {
     /// The chunks that have run, and whose results are on this node.
     var endedChunks: [ClosedRange<Int>] { array.progress.readable.ranges.map(ClosedRange.init) }
 
+    /// The first chunk from this one on that is closed or has a row.
+    func firstBegunChunk(from number: Int) -> Int? { array.progress.begun.first(from: number) }
+
     /// The members in some states.
     func members(in states: Set<TaskState>) -> MemberIndices {
         array.progress.members(in: states, rest: restState)

@@ -10,6 +10,8 @@ package struct TaskSummary: Sendable {
     package var name: String?
     /// Its labels, each `KEY=VALUE`.
     package var labels: [String]
+    /// Who submitted it, if that was recorded.
+    package var submitter: String?
     /// When it ended, as its status shows it; `nil` until its state is terminal.
     package var ended: WallTime?
     /// How far its members have come, if it is an array.
@@ -24,6 +26,7 @@ package struct TaskSummary: Sendable {
         array = arrays.report(record.id)?.status
         name = record.spec.name
         labels = record.spec.labels
+        submitter = record.spec.submitter
         ended = state.isTerminal ? record.latestAttempt?.ended ?? record.closed : nil
     }
 }

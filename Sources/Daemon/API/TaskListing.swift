@@ -22,6 +22,8 @@ struct TaskListing: Sendable {
     private let driver: NodeDriver
     private let states: Set<TaskState>
     private let filter: TaskFilter
+    /// Any of these submitters; with none, any task.
+    private let submitters: Set<String>
     private let window: TaskWindow
     private let isFramed: Bool
 
@@ -36,6 +38,7 @@ struct TaskListing: Sendable {
         filter = TaskFilter(
             names: parameters.getAll("name").map { String($0) },
             labels: parameters.getAll("label").map { String($0) })
+        submitters = Set(parameters.getAll("submitter"))
         window = try TaskWindow(now: NodeDriver.wallTime) { parameters.get($0) }
         isFramed = request.acceptsFrames
     }
@@ -58,7 +61,7 @@ struct TaskListing: Sendable {
             var current = first
             while true {
                 for task in current.found
-                where filter.contains(name: task.spec.name, labels: task.spec.labels) {
+                where selects(task.spec.name, task.spec.labels, by: task.spec.submitter) {
                     buffer.writeString(separator)
                     buffer.writeBytes(try encoder.encode(TaskView(listed: task)))
                     separator = isFramed ? "\n" : ","
@@ -76,6 +79,11 @@ struct TaskListing: Sendable {
         return Response(status: .ok, headers: headers, body: body)
     }
 
+    private func selects(_ name: String?, _ labels: [String], by submitter: String?) -> Bool {
+        (submitters.isEmpty || submitter.map(submitters.contains) == true)
+            && filter.contains(name: name, labels: labels)
+    }
+
     /// Finds the matching tasks within the window from summaries alone.
     private func select() async throws -> (items: [TaskID], omittedCount: Int) {
         var selection = TaskWindowFilter<TaskID>(window)
@@ -83,9 +91,7 @@ struct TaskListing: Sendable {
         repeat {
             let page = try await driver.read { [next] in $0.taskSummaries(from: next) }
             for task in page.found
-            where states.contains(task.state)
-                && filter.contains(name: task.name, labels: task.labels)
-            {
+            where states.contains(task.state) && selects(task.name, task.labels, by: task.submitter) {
                 selection.add(task.id, ended: task.ended)
             }
             next = page.next

@@ -1,0 +1,28 @@
+import ControlAPI
+
+/// Comma-separated values that a spreadsheet reads as data.
+///
+/// Source: RFC 4180; OWASP, "CSV Injection".
+enum CSV {
+    /// What makes a cell a formula, with the full-width forms that some locales accept.
+    private static let formulaStarts = Set("=+-@\u{FF1D}\u{FF0B}\u{FF0D}\u{FF20}".unicodeScalars)
+
+    /// One record, with its CRLF.
+    static func record(_ cells: [String]) -> String {
+        cells.map(field).joined(separator: ",") + "\r\n"
+    }
+
+    /// A cell with control characters escaped, an apostrophe before a formula, and quotes if needed.
+    private static func field(_ cell: String) -> String {
+        var scalars = Array(TerminalText.escaped(cell).unicodeScalars)
+        if scalars.first(where: { !$0.properties.isWhitespace }).map(formulaStarts.contains) == true
+        {
+            scalars.insert("'", at: 0)
+        }
+        // Spreadsheets in many locales split at semicolons.
+        if scalars.contains(where: "\",;".unicodeScalars.contains) {
+            scalars = ["\""] + scalars.flatMap { $0 == "\"" ? [$0, $0] : [$0] } + ["\""]
+        }
+        return String(String.UnicodeScalarView(scalars))
+    }
+}

@@ -1,0 +1,68 @@
+/// The reply to `GET /v1/usage`: what each submitter's tasks have taken of the cluster.
+package struct UsageReport: Codable, Hashable, Sendable {
+    /// The start of the period, if one was asked for.
+    package var since: String?
+    /// The end of the period, or else the time of the report.
+    package var until: String
+    /// When the oldest kept task was submitted; absent if there is none.
+    package var oldestTask: String?
+    /// The submitters, by falling core-hours.
+    package var submitters: [SubmitterUsage]
+
+    enum CodingKeys: String, CodingKey {
+        case since, until, submitters
+        case oldestTask = "oldest_task"
+    }
+
+    /// Makes a report.
+    package init(since: String?, until: String, oldestTask: String?, submitters: [SubmitterUsage]) {
+        self.since = since
+        self.until = until
+        self.oldestTask = oldestTask
+        self.submitters = submitters
+    }
+}
+
+/// One submitter's part of a `UsageReport`.
+package struct SubmitterUsage: Codable, Hashable, Sendable {
+    /// The submitter; absent for the tasks that an earlier version took in.
+    package var submitter: String?
+    /// How many tasks and members of arrays are in each state.
+    package var tasks: [String: Int] = [:]
+    /// Reserved cores times run time; for a task without a CPU limit, its CPU time if that is more.
+    package var coreHours = 0.0
+    /// Reserved cores times run time.
+    package var reservedCoreHours = 0.0
+    /// The measured CPU time of attempts that have ended.
+    package var cpuHours = 0.0
+    /// Reserved memory times run time; for a task without a memory limit, its peak if that is more.
+    package var memoryGiBHours = 0.0
+    /// Reserved memory times run time.
+    package var reservedMemoryGiBHours = 0.0
+    /// GPUs times run time.
+    package var gpuHours = 0.0
+    /// The same for each other countable resource.
+    package var resourceHours: [String: Double] = [:]
+    /// How many attempts have no recorded end, and count up to their latest possible one.
+    package var estimatedAttempts = 0
+    /// How many attempts are no longer kept, and count for nothing.
+    package var missingAttempts = 0
+
+    enum CodingKeys: String, CodingKey {
+        case submitter, tasks
+        case coreHours = "core_hours"
+        case reservedCoreHours = "reserved_core_hours"
+        case cpuHours = "cpu_hours"
+        case memoryGiBHours = "memory_gib_hours"
+        case reservedMemoryGiBHours = "reserved_memory_gib_hours"
+        case gpuHours = "gpu_hours"
+        case resourceHours = "resource_hours"
+        case estimatedAttempts = "estimated_attempts"
+        case missingAttempts = "missing_attempts"
+    }
+
+    /// Makes the usage of a submitter without tasks.
+    package init(submitter: String?) {
+        self.submitter = submitter
+    }
+}
