@@ -36,7 +36,7 @@ import Testing
             return Set(try #require(object).keys)
         }
         var task = TaskView(id: "i", state: "queued", command: ["a"], submitted: "t")
-        task.outputs = OutputsView()
+        (task.outputs, task.schedule) = (OutputsView(), "s")
         task.array = ArrayProgressView(members: 1, chunks: 1, counts: [:])
         (task.dependencies, task.member) = ([], MemberView(array: "a", index: 1, chunk: 0))
         #expect(try keys(task) == schema("Task"))
@@ -117,6 +117,8 @@ import Testing
             "Dependency": DependencyView(task: "t", condition: "any", upload: ""),
             "DependencyStatus": DependencyStatusView(
                 task: "t", condition: "any", upload: "", state: "s", met: true),
+            "UsageReport": UsageReport(since: "t", until: "t", oldestTask: "t", submitters: []),
+            "SubmitterUsage": SubmitterUsage(submitter: "s"),
             "Retry": RetryRequest(id: "i", ack: "1"),
             "Cancel": CancelRequest(names: [], labels: []),
             "CancelFrame": CancelFrame(ids: [], count: 0, error: "e"),

@@ -44,6 +44,7 @@ struct TestAPI: Sendable {
     static func run(
         isSecure: Bool = false, profile: TimingProfile = .local, runsTasks: Bool = false,
         blobBodies: BlobBodies = BlobBodies(),
+        logger: Logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
         _ body: @escaping @Sendable (TestAPI) async throws -> Void
     ) async throws {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-api-\(UUID())"
@@ -54,7 +55,6 @@ struct TestAPI: Sendable {
         var random = SystemRandomNumberGenerator()
         let seed = (0..<32).map { _ in UInt8.random(in: 0...255, using: &random) }
         let transport = Transport(loop: loop, identity: try StreamIdentity(seed: seed))
-        let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         let images = try ImageStore(
             directory: "\(folder)/images", blobs: BlobStore(dataDirectory: folder))
         let shared = "\(folder)-shared"

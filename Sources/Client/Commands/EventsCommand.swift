@@ -165,7 +165,9 @@ struct TaskEvent: Codable, Hashable {
 
     /// All that is known to have happened, attempt by attempt.
     static func history(of task: TaskView) -> [TaskEvent] {
-        var events = [TaskEvent(time: task.submitted, event: "submitted", submitter: task.submitter)]
+        var events = [
+            TaskEvent(time: task.submitted, event: "submitted", submitter: task.submitter)
+        ]
         if task.array != nil, let started = task.started {
             events.append(TaskEvent(time: started, event: "started"))
         }

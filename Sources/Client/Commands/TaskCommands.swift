@@ -151,12 +151,13 @@ struct CancelCommand: AsyncParsableCommand {
     /// Has the node cancel all selected tasks at once; `false` if it is too old for that.
     private func cancelSelected(_ connection: Connection) async throws -> Bool {
         let selector = targets.selector
-        var request = CancelRequest(names: selector.name, labels: selector.label)
-        request.submitter = try await selector.owner.name(on: connection)
+        guard !selector.owner.isGiven else { return false }
+        let request = CancelRequest(names: selector.name, labels: selector.label)
         let last: CancelFrame?
         do {
             last = try await connection.readFrames(APIPaths.bulkCancel, method: .POST, request) {
-                (frames: [CancelFrame]) in frames.first { $0.count != nil || $0.error != nil } }
+                (frames: [CancelFrame]) in frames.first { $0.count != nil || $0.error != nil }
+            }
         } catch let error as ServerError where [404, 405].contains(error.status) {
             return false
         }

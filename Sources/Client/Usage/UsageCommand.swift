@@ -58,7 +58,9 @@ struct UsageCommand: AsyncParsableCommand {
         for case (let name, let text?) in [("since", since), ("until", until)] {
             parameters.append((name, Quantities.text(try WallTime(option: name, text, now: now))))
         }
-        if let name = try await owner.name(on: connection) { parameters.append(("submitter", name)) }
+        if let name = try await owner.name(on: connection) {
+            parameters.append(("submitter", name))
+        }
         do {
             return try await connection.ask(
                 .GET, Connection.path(APIPaths.usage, parameters), as: UsageReport.self,

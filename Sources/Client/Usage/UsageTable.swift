@@ -38,7 +38,8 @@ struct UsageTable {
     func lines(isWide: Bool) -> [String] {
         let all = report.submitters
         let columns = UsageTable.columns.filter { column in
-            isWide || !column.isWideOnly && (!column.isCount || all.contains { column.value($0) > 0 })
+            isWide
+                || !column.isWideOnly && (!column.isCount || all.contains { column.value($0) > 0 })
         }
         func row(_ name: String, of usages: [SubmitterUsage]) -> [String] {
             [name]

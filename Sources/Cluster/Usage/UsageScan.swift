@@ -102,7 +102,8 @@ package struct UsageScan: Sendable {
         var entries = (table.resultPage(cursor.page, of: record.id)?.entries ?? [])[...]
         let memberCount = array.indices.count
         for number in numbers {
-            let result = entries.first?.position == number - first ? entries.popFirst()?.result : nil
+            let result =
+                entries.first?.position == number - first ? entries.popFirst()?.result : nil
             let row = table.chunkRow(ChunkID(array: record.id, number: number))
             let attempts = UsageScan.attempts(row, result)
             // A page has no time of the close: a lost end counts for no time there.

@@ -109,6 +109,9 @@ extension APIServer {
         APIRoute(.post, APIPaths.keyRotation, .admin) { server, _, _ in
             try await server.accepted(.rotateKey(try await server.driver.nextKey()))
         },
+        APIRoute(.get, APIPaths.usage, .everyRole) { server, request, _ in
+            try await server.usage(request)
+        },
         APIRoute(.get, APIPaths.events, .read) { server, _, _ in try await server.events() },
     ]
 

@@ -23,6 +23,9 @@ extension APIServer {
             let lifetime = Duration.seconds(min(max(wish.lifetimeSeconds, 0), 1 << 40))
             let (text, record) = try server.tokens.make(
                 wish.role, name: wish.name, lifetime: lifetime)
+            server.audit?.note([
+                ("id", record.id), ("name", record.name), ("grants", record.role.rawValue),
+            ])
             return try server.json(
                 APITokenView(
                     token: text, name: record.name, id: record.id, address: server.tls?.address,

@@ -25,6 +25,7 @@ extension APIServer {
         },
         APIRoute(.post, APIPaths.images + "/prune", .admin) { server, _, _ in
             let removal = try await server.imageWork { try await $0.prune(limitBytes: 0) }
+            server.audit?.note([("count", "\(removal.images.count)")])
             return try server.json(
                 PruneReply(
                     removed: removal.images.map(\.description),
@@ -57,7 +58,9 @@ extension APIServer {
 
     private func name(in request: Request) throws -> ImageName {
         let text = request.uri.queryParameters.get("name") ?? ""
-        return try APIServer.name(text)
+        let name = try APIServer.name(text)
+        audit?.note([("image", "\(name)")])
+        return name
     }
 
     private static func name(_ text: String) throws -> ImageName {
@@ -105,6 +108,7 @@ extension APIServer {
                     + "[HOST[:PORT]/]PATH[:TAG][@DIGEST]")
         }
         let name = try body.name.map(APIServer.name) ?? reference.name
+        audit?.note([("source", "\(reference.name)"), ("image", "\(name)")])
         guard name.digest == nil || name.digest == reference.name.digest else {
             throw APIServer.digestIsNoName
         }
@@ -122,7 +126,8 @@ extension APIServer {
         guard request.headers[.accept]?.contains(APIPaths.frames) == true else {
             return try json(try await pull(PullMonitor()), status: .created)
         }
-        return PullStream(pull: pull).response
+        audit?.continues()
+        return PullStream { monitor in try await audited { try await pull(monitor) } }.response
     }
 
     /// Tells the cluster, once all of the image is on this node's disk, and waits for a second copy.

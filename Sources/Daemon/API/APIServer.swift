@@ -23,6 +23,10 @@ struct APIServer: Sendable {
     let blobBodies: BlobBodies
     /// Reads blobs that other nodes store.
     let relay: TreeRelay
+    /// Records who did what.
+    let auditLog: AuditLog
+    /// What the audit log will say of the request that is being answered.
+    var audit: AuditEntry?
     /// The connection of the request that is being answered.
     var connection: (any NIOCore.Channel)?
     /// Who sent the request that is being answered.
@@ -53,6 +57,7 @@ struct APIServer: Sendable {
         self.listener = listener
         self.blobBodies = blobBodies
         relay = TreeRelay(driver: driver)
+        auditLog = AuditLog(driver.logger)
     }
 
     /// Serves until the task is canceled, then shuts down gracefully.
@@ -88,18 +93,41 @@ struct APIServer: Sendable {
         let router = Router(context: APIContext.self)
         router.add(middleware: APIMiddleware(listener: listener))
         for route in APIServer.routes {
+            let action = route.action
             router.on(RouterPath(route.path), method: route.method) { request, context in
+                let id = context.parameters.get("id") ?? ""
                 var server = self
                 server.connection = context.connection
-                if route.rule.roles != nil {
-                    server.caller = try await listener.caller(of: request, context, tokens)
+                server.audit = AuditEntry(
+                    in: auditLog, route, action: action, id: id, via: listener,
+                    from: context.connection.remoteAddress)
+                return try await server.audited { [server] in
+                    var server = server
+                    if route.rule.roles != nil {
+                        server.caller = try await listener.caller(of: request, context, tokens)
+                        server.audit?.note(server.caller)
+                    }
+                    let id = try await route.rule.authorize(id, on: server)
+                    return try await route.answer(server, request, id)
                 }
-                let id = try await route.rule.authorize(
-                    context.parameters.get("id") ?? "", on: server)
-                return try await route.answer(server, request, id)
             }
         }
         return router
+    }
+
+    /// Does a request's work, and writes its result to the audit log.
+    func audited<Value>(_ work: () async throws -> Value) async throws -> Value {
+        do {
+            let value = try await work()
+            audit?.finish(nil)
+            return value
+        } catch {
+            if let fragment = audit?.unresolvedTask(after: error) {
+                _ = try? await resolve(fragment)
+            }
+            audit?.finish(error)
+            throw error
+        }
     }
 
     /// HTTP/1.1; on a TLS listener, inside TLS and with a connection limit for each source.
@@ -117,6 +145,7 @@ struct APIServer: Sendable {
 
     func ask(_ request: NodeRequest) async throws -> NodeReply {
         let reply = try await driver.request(request)
+        audit?.note(request, reply)
         if case .refused(let refusal) = reply { throw refusal }
         return reply
     }
@@ -140,6 +169,7 @@ struct APIServer: Sendable {
                 "task ID \(fragment) is ambiguous: it matches \(list)\(more); use more of "
                     + "the ID")
         }
+        audit?.note(first, for: fragment)
         return first
     }
 

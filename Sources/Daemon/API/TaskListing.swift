@@ -91,7 +91,8 @@ struct TaskListing: Sendable {
         repeat {
             let page = try await driver.read { [next] in $0.taskSummaries(from: next) }
             for task in page.found
-            where states.contains(task.state) && selects(task.name, task.labels, by: task.submitter) {
+            where states.contains(task.state) && selects(task.name, task.labels, by: task.submitter)
+            {
                 selection.add(task.id, ended: task.ended)
             }
             next = page.next

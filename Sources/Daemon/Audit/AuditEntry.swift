@@ -1,0 +1,148 @@
+import Cluster
+import ControlAPI
+import HTTPTypes
+import Hummingbird
+import Model
+import NIOCore
+import Synchronization
+
+/// Gathers who sent one request and what it was about, and logs that with the result.
+///
+/// Of an error it logs only the code, since messages repeat their input, which may be a secret.
+final class AuditEntry: Sendable {
+    private struct Facts {
+        var caller: Caller?
+        /// The task that the route's `{id}` names.
+        var task: String?
+        var details: [AuditLine.Field] = []
+        var canceled: [TaskID] = []
+        var continues = false
+    }
+
+    private let log: AuditLog
+    private let route: APIRoute
+    private let action: String
+    private let id: String
+    private let listener: APIListener
+    private let source: SocketAddress?
+    private let facts = Mutex(Facts())
+
+    /// How many IDs of a bulk cancel one line has; they fit `AuditLine.valueLengthMax`.
+    static let tasksPerLine = 50
+
+    /// Starts the entry of a request; `id` is what stands in the place of the route's `{id}`.
+    init(
+        in log: AuditLog, _ route: APIRoute, action: String, id: String, via listener: APIListener,
+        from source: SocketAddress?
+    ) {
+        self.log = log
+        self.route = route
+        self.action = action
+        self.id = id
+        self.listener = listener
+        self.source = source
+    }
+
+    // MARK: Facts
+
+    func note(_ caller: Caller) { facts.withLock { $0.caller = caller } }
+
+    /// Adds details, or replaces those of the same keys; they must hold no secret.
+    func note(_ details: [AuditLine.Field]) {
+        guard route.isAudited else { return }
+        facts.withLock { facts in
+            for field in details where field.value != nil {
+                facts.details.removeAll { $0.key == field.key }
+                facts.details.append(field)
+            }
+        }
+    }
+
+    /// Notes the task that an abbreviation has led to, if it is the one in the request's path.
+    func note(_ task: TaskID, for fragment: String) {
+        guard fragment == taskFragment else { return }
+        let member = MemberID(id).map { MemberID(array: "\(task)", index: $0.index) }
+        facts.withLock { $0.task = member?.description ?? "\(task)" }
+    }
+
+    /// Notes what the node was asked on the caller's behalf, and what it has answered.
+    func note(_ request: NodeRequest, _ reply: NodeReply) {
+        guard route.isAudited else { return }
+        note(request.auditDetails)
+        switch reply {
+        case .submitted(let task, _): note([(id.isEmpty ? "task" : "new_task", "\(task)")])
+        case .token(_, let name): note([("name", name)])
+        case .evicted(let nodes): note([("evicted", nodes.map { "\($0)" }.joined(separator: ","))])
+        case .canceled(let tasks):
+            note([("count", "\(tasks.count)")])
+            facts.withLock { $0.canceled = tasks }
+        default: break
+        }
+    }
+
+    /// Says that the work goes on after the response has begun; `finish` is called again at its end.
+    func continues() { facts.withLock { $0.continues = true } }
+
+    /// The abbreviation in the path, if the request is to be logged and failed before it was resolved.
+    func unresolvedTask(after error: any Error) -> String? {
+        guard isLogged(error), facts.withLock({ $0.caller != nil && $0.task == nil }) else {
+            return nil
+        }
+        return taskFragment
+    }
+
+    private var taskFragment: String? {
+        route.path.hasPrefix(APIPaths.task("{id}")) ? MemberID(id)?.array ?? id : nil
+    }
+
+    // MARK: Writing
+
+    /// Logs the request, which has succeeded unless there is an error.
+    func finish(_ error: (any Error)?) {
+        guard isLogged(error) else { return }
+        let facts = facts.withLock { facts in
+            defer { facts.continues = false }
+            return facts
+        }
+        // Someone may try to revoke a token by its secret.
+        let showsID = !id.isEmpty && (error == nil || !route.path.contains("tokens/"))
+        let (result, code) =
+            error.map(AuditEntry.result) ?? (facts.continues ? "started" : "ok", nil)
+        let fields: [AuditLine.Field] =
+            [("action", action), ("result", result), ("error", code)] + sender(facts.caller)
+            + [("task", facts.task), ("id", facts.task == nil && showsID ? id : nil)]
+            + facts.details + [("reason", (error as? AccessDenied)?.message)]
+        guard facts.caller != nil else { return log.write(anonymous: fields) }
+        guard !facts.canceled.isEmpty else { return log.write(fields) }
+        for start in stride(from: 0, to: facts.canceled.count, by: AuditEntry.tasksPerLine) {
+            let tasks = facts.canceled[start...].prefix(AuditEntry.tasksPerLine)
+            log.write(fields + [("task", tasks.map(\.description).joined(separator: ","))])
+        }
+    }
+
+    private func isLogged(_ error: (any Error)?) -> Bool {
+        route.isAudited || error is AccessDenied
+    }
+
+    private func sender(_ caller: Caller?) -> [AuditLine.Field] {
+        var via = "user-socket"
+        if case .socket = listener { via = "socket" }
+        if case .openLoopback = listener { via = "loopback" }
+        if case .tls = listener { via = "tls" }
+        return [
+            ("caller", caller?.name), ("role", caller?.role.rawValue), ("via", via),
+            ("from", source?.ipAddress), ("token", caller?.token?.id),
+        ]
+    }
+
+    private static func result(of error: any Error) -> (String, code: String?) {
+        switch error {
+        case let denied as AccessDenied: ("denied", denied.code)
+        case let refusal as Refusal: ("failed", APIMiddleware.word(for: refusal.code))
+        case is InvalidInput: ("failed", "invalid")
+        case let error as HTTPError:
+            ("failed", error.status == .contentTooLarge ? "too_large" : "invalid")
+        default: ("failed", "interrupted")
+        }
+    }
+}

@@ -1,0 +1,34 @@
+import ControlAPI
+
+/// One line of the audit log: the word `audit`, then `KEY=VALUE` fields in a fixed order.
+struct AuditLine {
+    /// A key and its value; a field without a value is left out.
+    typealias Field = (key: String, value: String?)
+
+    private(set) var text = "audit"
+
+    /// The most characters of a value; a longer one is cut, and ends in an ellipsis.
+    static let valueLengthMax = 2_048
+
+    init(_ fields: [Field]) {
+        for case (let key, let value?) in fields { text += " \(key)=\(AuditLine.quoted(value))" }
+    }
+
+    /// A value that can pass neither for another field nor for another line, even in a search.
+    private static func quoted(_ value: String) -> String {
+        let isPlain = value.utf8.allSatisfy {
+            (0x21...0x7E).contains($0) && !#""=\"#.utf8.contains($0)
+        }
+        if isPlain, (1...valueLengthMax).contains(value.utf8.count) { return value }
+        var text = ""
+        for scalar in value.unicodeScalars.prefix(valueLengthMax) {
+            switch scalar {
+            case "\"", "\\": text += "\\\(scalar)"
+            case "=": text += #"\x3d"#
+            default: text.unicodeScalars.append(scalar)
+            }
+        }
+        let isCut = !value.unicodeScalars.dropFirst(valueLengthMax).isEmpty
+        return "\"\(TerminalText.escaped(text))\(isCut ? "…" : "")\""
+    }
+}

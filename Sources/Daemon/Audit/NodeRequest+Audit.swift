@@ -1,0 +1,43 @@
+import Cluster
+import Model
+
+extension NodeRequest {
+    /// What the audit log says of it: never environments or arguments, where secrets are.
+    var auditDetails: [AuditLine.Field] {
+        switch self {
+        case .submit(let spec, _, _): spec.auditDetails
+        case .cancelMatching(let filter):
+            [
+                ("names", NodeRequest.list(filter.names)),
+                ("labels", NodeRequest.list(filter.labels)),
+            ]
+        case .signal(_, let number): [("signal", "\(number)")]
+        case .openCall(_, .program(let program)):
+            [("program", NodeRequest.program(of: program.command)), ("as_user", program.user)]
+        case .forget(let node), .evict(let node, _): [("node", "\(node)")]
+        case .nameImage(let name, let digest, _):
+            [("image", "\(name)"), ("digest", digest?.description)]
+        default: []
+        }
+    }
+
+    /// A command's first word, unless that is a whole command line or a variable, typed by mistake.
+    fileprivate static func program(of command: [String]) -> String? {
+        command.first.flatMap { $0.utf8.contains(where: " =\t\n".utf8.contains) ? nil : $0 }
+    }
+
+    private static func list(_ terms: [String]) -> String? {
+        terms.isEmpty ? nil : terms.joined(separator: ",")
+    }
+}
+
+extension TaskSpec {
+    fileprivate var auditDetails: [AuditLine.Field] {
+        [
+            ("name", name), ("program", NodeRequest.program(of: command)),
+            ("image", rootfs.imageName?.description),
+            ("members", array.map { "\($0.indices.count)" }),
+            ("priority", priority == 0 ? nil : "\(priority)"),
+        ]
+    }
+}
