@@ -88,7 +88,7 @@ import Testing
         var rig = try NodeRig { $0.takesTasks = false }
         var (open, schedule) = (spec(of: nil), spec(of: "cron"))
         open.unnamedLimits = .all
-        schedule.schedule = ScheduleSpec(expression: "@daily", zone: "UTC")
+        schedule.schedule = ScheduleSpec(cron: "@daily")
         _ = submit(schedule, as: 3, to: &rig)
         for (number, spec) in [(1, spec(of: "ann")), (2, open)] as [(UInt64, TaskSpec)] {
             let id = submit(spec, as: number, to: &rig)

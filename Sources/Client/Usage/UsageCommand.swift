@@ -1,6 +1,7 @@
 import ArgumentParser
 import ControlAPI
 import Model
+import NIOCore
 import NIOHTTP1
 
 /// `client usage`: what each submitter's tasks have taken of the cluster.
@@ -41,7 +42,7 @@ struct UsageCommand: AsyncParsableCommand {
     var until: String?
 
     func run() async throws {
-        let report = try await reporting { try await report(from: try Connection(common.node)) }
+        let report = try await reporting { try await fetch(from: try Connection(common.node)) }
         let table = UsageTable(report: report)
         switch output {
         case .json: Output.line(try json(report))
@@ -52,7 +53,7 @@ struct UsageCommand: AsyncParsableCommand {
         for caveat in table.caveats { Output.error("client: \(caveat)") }
     }
 
-    func report(from connection: Connection) async throws -> UsageReport {
+    private func fetch(from connection: Connection) async throws -> UsageReport {
         let now = WallTime.now
         var parameters: [(String, String)] = []
         for case (let name, let text?) in [("since", since), ("until", until)] {
