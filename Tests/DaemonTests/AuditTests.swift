@@ -94,7 +94,7 @@ import Testing
     @Test func `a line names the whole task and holds no secret`() async throws {
         let log = Capture()
         try await TestAPI.run(isSecure: true, logger: log.logger) { api in
-            let (ann, bob) = (try Holder("ann", .user, api), try Holder("bob", .user, api))
+            let (ann, bob) = (try Holder("ann", .submit, api), try Holder("bob", .user, api))
             let ada = try Holder("ada", .admin, api)
             let id = try await ann.submit(#""name":"n","environment":["KEY=s3cret"],"#)
             let short = APIPaths.task(String(id.suffix(8)))
@@ -152,7 +152,8 @@ import Testing
 
     @Test func `the list and the usage report select by submitter`() async throws {
         try await TestAPI.run(isSecure: true) { api in
-            let (ann, bob) = (try Holder("ann", .user, api), try Holder("bob", .submit, api))
+            let (ann, bob) = (try Holder("ann", .submit, api), try Holder("bob", .admin, api))
+            let user = try Holder("una", .user, api)
             let own = [try await ann.submit(), try await ann.submit()].sorted()
             _ = try await bob.submit()
             for (query, ids) in [("ann", own), ("ann&limit=1", [own[1]]), ("an", [])] {
@@ -163,7 +164,7 @@ import Testing
                 ("", [2, 1]), ("submitter=bob", [1]), ("until=1h", []), ("since=x", nil),
                 ("since=1h&until=2h", nil),
             ] as [(String, [Int]?)] {
-                let answer = try await ann.ask(.GET, "\(APIPaths.usage)?\(query)")
+                let answer = try await user.ask(.GET, "\(APIPaths.usage)?\(query)")
                 let report = try? answer.value(UsageReport.self)
                 #expect(report?.submitters.map { $0.tasks["queued"] } == counts, "\(query)")
                 #expect(answer.status == (counts == nil ? 400 : 200))

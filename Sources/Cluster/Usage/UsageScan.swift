@@ -43,7 +43,7 @@ package struct UsageScan: Sendable {
     mutating func step(over table: TableReplica, _ report: (TaskID) -> ArrayReport?) {
         var budget = UsageScan.stepSize
         let (records, rest) = table.records(from: next, atMost: array == nil ? budget : 1)
-        for record in records where record.spec.schedule == nil {
+        for record in records {
             let spec = record.spec
             oldestSubmission = min(oldestSubmission ?? record.submitted, record.submitted)
             guard submitters.isEmpty || spec.submitter.map(submitters.contains) == true else {

@@ -70,7 +70,9 @@ final class AuditEntry: Sendable {
         guard route.isAudited else { return }
         note(request.auditDetails)
         switch reply {
-        case .submitted(let task, _): note([(id.isEmpty ? "task" : "new_task", "\(task)")])
+        case .submitted(let new, _):
+            let key = if case .schedule(.add) = request { "schedule" } else { "task" }
+            note([(id.isEmpty ? key : "new_task", "\(new)")])
         case .token(_, let name): note([("name", name)])
         case .evicted(let nodes): note([("evicted", nodes.map { "\($0)" }.joined(separator: ","))])
         case .canceled(let tasks):

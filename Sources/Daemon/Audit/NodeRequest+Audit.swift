@@ -5,7 +5,10 @@ extension NodeRequest {
     /// What the audit log says of it: never environments or arguments, where secrets are.
     var auditDetails: [AuditLine.Field] {
         switch self {
-        case .submit(let spec, _, _): spec.auditDetails
+        case .submit(let spec, _, _), .schedule(.add(let spec, _, _, _)): spec.auditDetails
+        case .schedule(.pause(let id)), .schedule(.resume(let id)), .schedule(.remove(let id)),
+            .schedule(.runNow(let id, _, _)):
+            [("schedule", "\(id)")]
         case .cancelMatching(let filter):
             [
                 ("names", NodeRequest.list(filter.names)),
@@ -37,6 +40,7 @@ extension TaskSpec {
             ("name", name), ("program", NodeRequest.program(of: command)),
             ("image", rootfs.imageName?.description),
             ("members", array.map { "\($0.indices.count)" }),
+            ("cron", schedule?.cron),
             ("priority", priority == 0 ? nil : "\(priority)"),
         ]
     }
