@@ -1,3 +1,4 @@
+import Cron
 import Gossip
 import Model
 import Testing
@@ -19,6 +20,9 @@ final class FileCluster {
         var commands: [(id: ContainerID, command: ContainerCommand)] = []
         var blobCommands: [BlobCommand] = []
         var warnings: [String] = []
+        /// How far its wall clock is ahead of the time since 1970 that `now` stands for.
+        var clockLead = Duration.zero
+        var zones = ["UTC": ZoneRules.utc]
         /// How many messages about trees it has received and could not read.
         var blobMessageCount = 0
 
@@ -34,6 +38,7 @@ final class FileCluster {
     var loses: ((_ sender: Int, _ receiver: Int, _ packet: String) -> Bool)?
     private let isReadable: Bool
     private let mutation: NodeMutation?
+    private let history: HistoryLimits
     private var events: [(node: Int, event: NodeEvent)] = []
     private var counter: UInt64 = 0
 
@@ -42,10 +47,12 @@ final class FileCluster {
 
     /// Forms a cluster; the nodes in `older` announce no feature level.
     init(
-        _ count: Int, older: Set<Int> = [], mutation: NodeMutation? = nil, isReadable: Bool = false
+        _ count: Int, older: Set<Int> = [], mutation: NodeMutation? = nil, isReadable: Bool = false,
+        history: HistoryLimits = HistoryLimits()
     ) throws {
         self.isReadable = isReadable
         self.mutation = mutation
+        self.history = history
         for index in 0..<count { try add(older.contains(index) ? .initial : .current) }
         run(for: .seconds(8))
     }
@@ -91,7 +98,7 @@ final class FileCluster {
                 .map { DurableImage.Row(key: $0.key, value: $0.value) }
         }
         counter += 1
-        let wall = WallTime(milliseconds: now.nanoseconds / 1_000_000)
+        let wall = wallTime(of: index)
         var boot = NodeBoot(
             image: image, key: NodeKey(seed: Array(repeating: UInt8(index + 1), count: 32)),
             bootID: BootID(counter), seed: counter, containers: finding,
@@ -104,12 +111,17 @@ final class FileCluster {
         configuration.labels = ["node=\(index)"]
         configuration.features = machine.features
         configuration.mutation = mutation
+        configuration.history = history
         if isReadable { configuration.signatures = UnencryptedSignatures() }
         machine.core = RunningNode(
             try Node(boot: boot, configuration: configuration, origin: origin, at: now))
         machine.blobCommands = []
         events.append((index, .blobs(.inventory(machine.trees.sorted().map(FileCluster.stored)))))
         tell(index, .wallClock(wall))
+    }
+
+    func wallTime(of index: Int) -> WallTime {
+        WallTime(milliseconds: now.nanoseconds / 1_000_000) + machines[index].clockLead
     }
 
     func stop(_ index: Int) { machines[index].core = nil }
@@ -237,6 +249,7 @@ final class FileCluster {
             events += perform(command, on: machine).map { (index, $0) }
         case .readLog(let read, _, _, _), .logCopy(_, .read(let read, _)):
             events.append((index, .logRead(read, nil)))
+        case .loadTimeZone(let name): events.append((index, .timeZone(name, machine.zones[name])))
         case .reply(let request, let reply): replies[request] = reply
         case .observe(.notice(.warning, let text)): machine.warnings.append(text)
         case .observe(.dropped("malformed blob message")): machine.blobMessageCount += 1
