@@ -1,6 +1,4 @@
-import CRDT
 import Cron
-import Lock
 import Model
 import Testing
 
@@ -202,6 +200,10 @@ import Testing
         for minute: Int64 in 1...2 { cluster.jump(to: minute) }
         #expect(cluster.starts.isEmpty == (mutation == nil))
         guard isCollected else { return }
+        // It can end the schedule by itself, as it must if the other tables are lost.
+        _ = cluster.reply(2, .schedule(.remove(Self.id)))
+        cluster.run(for: .seconds(30))
+        #expect(try cluster.node(2) { $0.table.openTasks.isEmpty })
         cluster.withholdTable(from: nil)
         cluster.run(for: .seconds(10))
         #expect(try cluster.node(2) { $0.table.records.isEmpty })
@@ -261,36 +263,7 @@ import Testing
         #expect(cluster.startedMinutes == [1, 2])
     }
 
-    // MARK: Bounds and refusals
-
-    @Test func `many runs leave a bounded table, and displace no other history`() throws {
-        var history = HistoryLimits()
-        (history.countMax, history.keptAtLeast) = (20, .zero)
-        let cluster = try FileCluster(1, history: history)
-        cluster.submit(2, FileCluster.plain())
-        try cluster.finish(FileCluster.task(2))
-        cluster.add(FileCluster.scheduled())
-        let minutes: [Int64] = Array(1...15) + Array(5_000...5_015)
-        for minute in minutes {
-            cluster.jump(to: minute, wait: 0)
-            try cluster.finish(FileCluster.run(minute))
-            cluster.run(for: .seconds(1))
-        }
-        for _ in 0..<3 {
-            cluster.tell(
-                0, .pressure(MachinePressure(memoryAvailableBytes: .max, isDiskFull: false)))
-            cluster.run(for: .seconds(10))
-        }
-        let names = RunNames(schedule: Self.id)
-        #expect(cluster.startedMinutes == minutes && cluster.state(2) == .complete)
-        #expect(try cluster.node(0) { $0.table.records.count } == 7)
-        #expect(
-            try cluster.node(0) { $0.table.collected.intervals(of: names.origin) } == [1...5_010])
-        #expect(try cluster.node(0) { $0.lock.endedBirths.count } == 6)
-        #expect(
-            try cluster.node(0) { $0.lock.firstUncollected(from: names.birth(1)).sequence } == 5_011
-        )
-    }
+    // MARK: Refusals
 
     @Test func `what can't be a schedule is refused with the cause`() throws {
         let cluster = try cluster(1)

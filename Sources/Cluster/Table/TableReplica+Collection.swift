@@ -90,8 +90,7 @@ extension TableReplica {
     /// submission of the same.
     mutating func collectedElsewhere(_ id: TaskID, at now: Instant, emit: (TableEffect) -> Void) {
         guard let record = tasks[id], hasRoom(forCollected: record.births) else { return }
-        // The lock does not say which later runs a run's close covered; the peers' tables will.
-        guard record.due == nil else { return }
+        guard !awaitsSkippedRuns(record) else { return }
         drop([record], at: now, emit: emit)
     }
 

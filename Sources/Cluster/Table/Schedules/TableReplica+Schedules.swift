@@ -86,6 +86,15 @@ extension TableReplica {
         collect(skip.sequences(from: record.birth.sequence), of: record.birth.origin.value)
     }
 
+    /// Whether a run that the lock has collected stays until a peer's table says so too.
+    ///
+    /// Only that tells which later runs its close covered. A removed schedule does not wait: it starts
+    /// nothing, and must be able to end even if those tables are lost.
+    func awaitsSkippedRuns(_ record: TaskRecord) -> Bool {
+        guard record.due != nil, let schedule = record.spec.owningSchedule else { return false }
+        return tasks[schedule]?.isCancelRequested == false
+    }
+
     /// Takes each schedule's older runs out of the history, so that they displace no other tasks.
     mutating func limitRunHistory(at now: Instant) {
         let historyCount = configuration.history.countMax ?? configuration.tasksMax
