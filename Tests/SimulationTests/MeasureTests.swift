@@ -138,6 +138,31 @@ import Testing
         #expect(near(run.result(FairnessStudy())[.userJain], 1))
     }
 
+    @Test func `a backlogged user is compared with the fair share, a light one by the wait`() {
+        // Of three cores the flood asks for four and the light user for half of one.
+        var run = MeasureTests.run(
+            [
+                MeasureTests.task(0, at: 0, lasting: 10, cores: 2, gibibytes: 0),
+                MeasureTests.task(1, at: 0, lasting: 10, cores: 2, gibibytes: 0),
+                MeasureTests.task(2, at: 1, lasting: 5, user: 1, gibibytes: 0),
+            ],
+            [
+                MeasureTests.span(0, 2, 4, 9), MeasureTests.span(1, 0, 0, 10),
+                MeasureTests.span(1, 1, 10, 20),
+            ])
+        run.users = [StudyUser("flood"), StudyUser("light")]
+        run.centralShares = [0.5, 0.1]
+        run.costs.claims = 9
+        (run.windowCosts.claimRequests, run.windowCosts.claims) = (3, 4)
+        run.windowCosts.denials = 2
+        let measures = run.result(FairnessStudy()).measures
+        // The flood held 2 cores, and its fair share is 2.5.
+        #expect(near(measures[.shareDeviation], 0.2))
+        #expect(near(measures[.shareDeviationFromCentral], 1.0 / 3))
+        #expect(near(measures[.lightWaitP95], 3))
+        #expect(near(measures[.lockRequestsPerStart], 1.5))
+    }
+
     @Test func `what was cut short is made again, and the node's absence is not idleness`() {
         var run = MeasureTests.run(
             [MeasureTests.task(0, at: 0, lasting: 8), MeasureTests.task(1, at: 0, lasting: 10)],

@@ -60,7 +60,8 @@ import Testing
     }
 
     static let names = [
-        "central", "lateBinding", "batchSampling", "perTaskSampling", "randomPlacement",
+        "central", "centralDRF", "lateBinding", "batchSampling", "perTaskSampling",
+        "randomPlacement",
     ]
 
     private func study(_ policy: String, _ seed: UInt64 = 2) throws -> FairnessStudy {

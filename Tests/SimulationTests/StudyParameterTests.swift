@@ -68,6 +68,9 @@ import Testing
         Refused(
             name: "policy", value: "lateBinding(2)",
             reason: "parameter policy: '2' in 'lateBinding(2)' is not of the form name=value"),
+        Refused(
+            name: "users", value: "anna(priority=1001)",
+            reason: "parameter users: priority of anna must be between -1000 and 1000, not 1001"),
     ])
     func `what can't be is refused, and says why`(refused: Refused) {
         var study = FairnessStudy()

@@ -35,6 +35,7 @@ import Testing
         Wrong(name: "detection", mutation: .probesLate),
         Wrong(name: "erlang", mutation: .bindsEarly),
         Wrong(name: "claims", mutation: .seesLate),
+        Wrong(name: "drf", mutation: .ignoresShares),
     ])
     func `a wrong model is noticed`(wrong: Wrong) throws {
         let one = try #require(Validation.cases.first { $0.name == wrong.name })
@@ -45,7 +46,7 @@ import Testing
     @Test func `every way to be wrong is tried`() {
         let tried: Set<ModelMutation> = [
             .servesEvenly, .asksOne, .stealsNothing, .hearsNothing, .losesNothing, .tellsTwo,
-            .probesLate, .bindsEarly, .seesLate,
+            .probesLate, .bindsEarly, .seesLate, .ignoresShares,
         ]
         #expect(tried == Set(ModelMutation.allCases))
     }

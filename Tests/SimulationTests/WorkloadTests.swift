@@ -122,6 +122,8 @@ import Testing
         #expect(study.problem == nil)
         try study.set("users", to: "anna,ben,anna")
         #expect(study.problem?.description == "users: two users have the same name")
+        try study.set("users", to: String(repeating: "a", count: 257))
+        #expect(study.problem?.description == "users: a name is longer than 256 bytes; shorten it")
     }
 }
 

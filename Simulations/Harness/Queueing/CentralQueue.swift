@@ -4,15 +4,29 @@ import Model
 /// doesn't know run times in advance can beat on average.
 ///
 /// A task goes to the fastest worker that has room, and among equals to the least loaded. Who comes
-/// first in the line comes first, but a task that fits nowhere lets smaller ones pass.
+/// first in the `Order` comes first, but a task that does not fit lets smaller ones pass.
 package struct CentralQueue: ReferenceScheduler {
+    /// Which waiting task gets free capacity.
+    package enum Order: Sendable {
+        /// The oldest.
+        case arrival
+        /// The highest priority, then the user with the smallest dominant share for their weight,
+        /// then the oldest. Nothing is preempted, and waiting does not raise a priority.
+        ///
+        /// Source: Ghodsi et al., "Dominant Resource Fairness" (NSDI 2011), algorithm 1.
+        case dominantShare
+    }
+
     /// Tasks that ask for the same, in the order of their arrival: a job as often as it has tasks.
     private struct Line {
         var demand: Resources
+        /// Whose tasks they are; `nil` if the order ignores users.
+        var user: Int?
         var jobs = Fifo()
         var numbers = Fifo()
     }
 
+    private let order: Order
     private var lines: [Line] = []
     private var arrivals = 0
     private var workers: Tournament<Place>?
@@ -30,7 +44,9 @@ package struct CentralQueue: ReferenceScheduler {
     }
 
     /// Makes the scheduler.
-    package init() {}
+    package init(order: Order = .arrival) {
+        self.order = order
+    }
 
     /// The job's tasks are started, or join the one line.
     package mutating func arrived(_ job: Int, in system: QueueingSystem) {
@@ -44,7 +60,7 @@ package struct CentralQueue: ReferenceScheduler {
             if let worker = best(for: job, in: system) {
                 start(job, on: worker, in: system)
             } else {
-                join(job, system.demand(of: job))
+                join(job, in: system)
             }
         }
     }
@@ -84,21 +100,28 @@ package struct CentralQueue: ReferenceScheduler {
 
     // MARK: The line
 
-    private mutating func join(_ job: Int, _ demand: Resources) {
+    private mutating func join(_ job: Int, in system: QueueingSystem) {
         arrivals += 1
-        let place = lines.firstIndex { $0.demand == demand } ?? lines.endIndex
-        if place == lines.endIndex { lines.append(Line(demand: demand)) }
+        let demand = system.demand(of: job)
+        let user = order == .arrival ? nil : system.user(of: job)
+        let place = lines.firstIndex { $0.demand == demand && $0.user == user } ?? lines.endIndex
+        if place == lines.endIndex { lines.append(Line(demand: demand, user: user)) }
         lines[place].jobs.append(job)
         lines[place].numbers.append(arrivals)
     }
 
     private mutating func popFirst(for worker: Int, in system: QueueingSystem) -> Int? {
-        var found: (place: Int, number: Int)?
+        var found: (place: Int, key: (Int, Double, Int))?
         for (place, line) in lines.enumerated() {
             guard let job = line.jobs.first, let number = line.numbers.first,
-                system.hasRoom(for: job, at: worker), number < found?.number ?? .max
+                system.hasRoom(for: job, at: worker)
             else { continue }
-            found = (place, number)
+            var key = (0, 0.0, number)
+            if let index = line.user {
+                let user = system.setting.users[index]
+                key = (-user.priority, system.dominantShare(of: index) / user.weight, number)
+            }
+            if found.map({ key < $0.key }) ?? true { found = (place, key) }
         }
         guard let found else { return nil }
         _ = lines[found.place].numbers.popFirst()

@@ -18,6 +18,8 @@ package struct QueueingSetting: Sendable {
     package var networkDelay = 0.0
     /// The jobs, when they are not to be drawn; then the system runs until all have ended.
     package var plan: [PlannedJob]?
+    /// Who submits the jobs of a plan.
+    package var users = [StudyUser("user")]
     /// What each worker has, where that is not `slotsPerWorker` cores.
     package var capacities: [Resources] = []
     /// How fast workers are, in turn.
@@ -51,9 +53,12 @@ package struct PlannedJob: Sendable {
     package var demand: Resources
     /// How long its tasks run on a worker of speed 1, in nanoseconds.
     package var services: ArraySlice<Int64>
+    /// Who submitted it: an index into the setting's users.
+    package var user: Int
 
     /// Makes a job; the indices of `services` are the numbers of its tasks.
-    package init(arrived: Int64, demand: Resources, services: ArraySlice<Int64>) {
+    package init(arrived: Int64, demand: Resources, services: ArraySlice<Int64>, user: Int = 0) {
+        self.user = user
         self.arrived = arrived
         self.demand = demand
         self.services = services

@@ -34,6 +34,7 @@ package final class QueueingSystem {
         var arrived: Int64 = 0
         var service: Int64 = 0
         var demand = QueueingSystem.slot
+        var user = 0
         var lastEnd: Int64 = 0
         var unstarted = 0
         /// Tasks and messages that still name the job; its place is free when there are none.
@@ -63,6 +64,7 @@ package final class QueueingSystem {
     private var lengths: SeededGenerator
     private var queue = EventQueue<Event>()
     private var workers: [Worker]
+    private var usage: UserUsage
     private var jobs: [Job] = []
     private var freeJobs: [Int] = []
     private var arrivalCount = 0
@@ -90,6 +92,7 @@ package final class QueueingSystem {
                 capacity: capacity, speed: setting.speeds[number % setting.speeds.count],
                 free: capacity)
         }
+        usage = UserUsage(userCount: setting.users.count, capacities: workers.map(\.capacity))
     }
 
     // MARK: Running
@@ -117,6 +120,7 @@ package final class QueueingSystem {
             case .ended(let job, let worker):
                 giveBack(jobs[job].demand, to: worker)
                 workers[worker].taskCount -= 1
+                usage.add(-1, of: jobs[job].demand, to: jobs[job].user)
                 release(job)
                 scheduler.slotFreed(at: worker, in: self)
             }
@@ -141,6 +145,7 @@ package final class QueueingSystem {
         var job = Job(number: arrivalCount, arrived: now)
         if let planned = setting.plan?[arrivalCount] {
             job.demand = planned.demand
+            job.user = planned.user
             job.unstarted = planned.services.count
         } else {
             job.service = drawService()
@@ -175,6 +180,12 @@ package final class QueueingSystem {
 
     /// What each task of a job asks for.
     package func demand(of job: Int) -> Resources { jobs[job].demand }
+
+    /// Who submitted a job: an index into the setting's users.
+    package func user(of job: Int) -> Int { jobs[job].user }
+
+    /// The largest share of any resource of all workers that a user's tasks hold now.
+    package func dominantShare(of user: Int) -> Double { usage.dominantShare(of: user) }
 
     /// Whether a worker could run a task of a job now.
     package func hasRoom(for job: Int, at worker: Int) -> Bool {
@@ -218,6 +229,7 @@ package final class QueueingSystem {
         precondition(jobs[job].unstarted > 0, "the job has no unstarted task")
         take(jobs[job].demand, from: worker)
         workers[worker].taskCount += 1
+        usage.add(1, of: jobs[job].demand, to: jobs[job].user)
         let end = run(job, on: worker, from: now + lead)
         jobs[job].unstarted -= 1
         jobs[job].lastEnd = max(jobs[job].lastEnd, end)

@@ -15,6 +15,8 @@ package struct Contender: Sendable, StudyValue {
     package enum Reference: Hashable, Sendable {
         /// One line, and perfect knowledge: `CentralQueue`.
         case central
+        /// The same, by priority and then by Dominant Resource Fairness.
+        case centralDRF
         /// Sparrow: places at so many workers per task, bound late: `LateBinding`.
         case lateBinding(ratio: Int)
         /// So many workers per task are asked, for all tasks of a job together.
@@ -58,7 +60,7 @@ package struct Contender: Sendable, StudyValue {
     package static let policyNames = StealPolicy.all.map(\.name).joined(separator: ", ")
     /// The reference schedulers that it knows, with commas.
     package static let referenceNames =
-        "central, lateBinding, batchSampling, perTaskSampling, randomPlacement"
+        "central, centralDRF, lateBinding, batchSampling, perTaskSampling, randomPlacement"
 
     /// Arguments, and what was taken of them so far.
     private struct Arguments {
@@ -118,6 +120,7 @@ package struct Contender: Sendable, StudyValue {
     ) throws(StudyError) -> Reference? {
         switch arguments.call.name {
         case "central": return .central
+        case "centralDRF": return .centralDRF
         case "lateBinding":
             return .lateBinding(ratio: try arguments.take("ratio", 2, in: 1...1_000))
         case "batchSampling":

@@ -42,7 +42,11 @@ extension FairnessStudy {
 
     private static let tasks: [StudyParameter] = [
         StudyParameter(
-            "tasks", "count", "number of tasks", \.taskCount, in: 1...1_000_000),
+            "tasks", "count", "number of tasks", \.taskCount, in: 1...taskCountMax),
+        StudyParameter(
+            "tasks_per_node", "count",
+            "raises the number of tasks to this many per node, up to a million in all",
+            \.tasksPerNode, in: 0...taskCountMax),
         StudyParameter(
             "load", "share", "offered load, as a fraction of the cluster's scarcer resource",
             \.load,
@@ -68,8 +72,8 @@ extension FairnessStudy {
             each: ByteCount(0)...ByteCount(1 << 50)),
         StudyParameter(
             "users", "name(argument=value,…),…",
-            "submitting users, each with weight (entitlement), share (of the tasks), cpus and "
-                + "memory (per task; 0 uses the study's value)", nonEmpty: \.users),
+            "submitting users, each with weight (entitlement), share (of the tasks), priority, "
+                + "cpus and memory (per task; 0 uses the study's value)", nonEmpty: \.users),
         StudyParameter(
             "trace", "path",
             "workload file to replay; each line is submit,cpu,memory,duration,user or "

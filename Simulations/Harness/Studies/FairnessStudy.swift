@@ -23,6 +23,8 @@ package struct FairnessStudy: Sendable {
     package var speeds: [Double] = [1]
     /// How many tasks are submitted, at random nodes.
     package var taskCount = 1_000
+    /// How many there are at least for each node, so that a large cluster has time to fill up.
+    package var tasksPerNode = 0
     /// The share of the cluster's scarcer resource, cores or memory, that the tasks keep busy.
     package var load = 0.8
     /// How jobs come.
@@ -65,6 +67,9 @@ package struct FairnessStudy: Sendable {
     /// Source: Feitelson et al., "Theory and Practice in Parallel Job Scheduling" (1997).
     package static let serviceFloor: Duration = .seconds(1)
 
+    /// How many tasks a study draws at most.
+    static let taskCountMax = 1_000_000
+
     /// Makes the usual study.
     package init() {}
 
@@ -74,6 +79,11 @@ package struct FairnessStudy: Sendable {
         self.nodeCount = nodeCount
         self.taskCount = taskCount
         self.load = load
+    }
+
+    /// How many tasks are drawn.
+    package var drawnTaskCount: Int {
+        max(taskCount, min(tasksPerNode * nodeCount, FairnessStudy.taskCountMax))
     }
 
     /// How many cores all machines have together.
@@ -123,6 +133,10 @@ package struct FairnessStudy: Sendable {
         }
         if Set(users.map(\.name)).count < users.count {
             return StudyError("users: two users have the same name")
+        }
+        if workload.users.contains(where: { $0.name.utf8.count > TaskSpec.submitterSizeBytesMax }) {
+            return StudyError(
+                "users: a name is longer than \(TaskSpec.submitterSizeBytesMax) bytes; shorten it")
         }
         let capacities = (0..<nodeCount).map(capacity)
         let large = workload.tasks.first { task in

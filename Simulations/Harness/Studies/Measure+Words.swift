@@ -7,6 +7,7 @@ extension Measure {
         case .busyRatio: return "Busiest over idlest node"
         case .userJain: return "Jain's index over users"
         case .userSlowdownRatio: return "Slowdown, worst over best user"
+        case .lightWaitP95: return "Light user's wait, p95"
         default: break
         }
         var words = name.split(separator: "_").map(String.init)

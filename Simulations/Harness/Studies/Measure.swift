@@ -37,6 +37,10 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
     case rerunDelayMean = "rerun_delay_mean"
     case rerunDelayMax = "rerun_delay_max"
     case convergence
+    case shareDeviation = "share_deviation"
+    case shareDeviationFromCentral = "share_deviation_from_central"
+    case lightWaitP95 = "light_wait_p95"
+    case lockRequestsPerStart = "lock_requests_per_start"
 
     /// What reports and files call it.
     package var name: String { rawValue }
@@ -46,14 +50,14 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
         switch self {
         case .jain, .gini, .utilisation, .imbalance, .starved, .userJain, .claimsWasted: "share"
         case .busyRatio, .slowdownMean, .slowdownP50, .slowdownP95, .slowdownP99, .slowdownP999,
-            .slowdownMax, .userSlowdownRatio:
+            .slowdownMax, .userSlowdownRatio, .shareDeviation, .shareDeviationFromCentral:
             "ratio"
         case .waitMean, .waitP50, .waitP95, .waitP99, .waitP999, .waitMax, .responseMean,
             .responseP50, .responseP95, .responseP99, .makespan, .claimDelayP50, .claimLatencyMean,
-            .claimLatencyP95, .rerunDelayMean, .rerunDelayMax, .convergence:
+            .claimLatencyP95, .rerunDelayMean, .rerunDelayMax, .convergence, .lightWaitP95:
             "s"
         case .bytes: "bytes"
-        case .lockRequests, .claims, .messages, .reruns: "count"
+        case .lockRequests, .claims, .messages, .reruns, .lockRequestsPerStart: "count"
         }
     }
 
@@ -89,6 +93,16 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
             "time from the end of an interrupted attempt to the task's next start"
         case .convergence:
             "time from the end of the last incident until imbalance is back at its earlier level"
+        case .shareDeviation:
+            "largest relative difference between a backlogged user's dominant share and the ideal "
+                + "fair share"
+        case .shareDeviationFromCentral:
+            "largest relative difference between a backlogged user's dominant share and that "
+                + "user's share under centralDRF"
+        case .lightWaitP95:
+            "highest p95 wait among users who ask for no more than their fair share"
+        case .lockRequestsPerStart:
+            "claim requests per granted claim until the last submission; use it for overload"
         }
     }
 

@@ -5,6 +5,7 @@ extension Contender.Reference {
     var scheduler: any ReferenceScheduler {
         switch self {
         case .central: CentralQueue()
+        case .centralDRF: CentralQueue(order: .dominantShare)
         case .lateBinding(let ratio): LateBinding(ratio: ratio)
         case .batchSampling(let ratio): SampledPlacement(choices: ratio, isBatched: true)
         case .perTaskSampling(let d): SampledPlacement(choices: d)
@@ -51,10 +52,11 @@ extension StudyRun {
             plan.append(
                 PlannedJob(
                     arrived: tasks[first].submitted, demand: tasks[first].demand,
-                    services: services[first..<end]))
+                    services: services[first..<end], user: tasks[first].user))
             first = end
         }
         setting.plan = plan
+        setting.users = users
         setting.capacities = capacities
         setting.speeds = study.speeds
         setting.networkDelay = study.delay.meanSeconds
@@ -74,5 +76,12 @@ extension Workload {
         var run = StudyRun(study, self)
         Contender.Reference.central.perform(study, &run)
         return run.tasks.map { ($0.started ?? $0.submitted) - $0.submitted }
+    }
+
+    /// Each user's dominant share under a central queue with Dominant Resource Fairness.
+    func centralShares(_ study: FairnessStudy) -> [Double] {
+        var run = StudyRun(study, self)
+        Contender.Reference.centralDRF.perform(study, &run)
+        return run.heldShares.map(\.dominant)
     }
 }

@@ -19,6 +19,7 @@ extension StudyRun {
         measureNodes(&result)
         measureTasks(&result, study)
         measureUsers(&result)
+        measureFairShares(&result)
         measureCosts(&result, tasks: counted.count)
         measureIncidents(&result)
         return result
@@ -163,6 +164,11 @@ extension StudyRun {
         guard costs.claims > 0 else { return }
         if costs.countsMessages { result.measures[.bytes] = Double(costs.bytes) / tasks }
         result.measures[.lockRequests] = Double(costs.claimRequests) / tasks
+        let grants = windowCosts.claims - windowCosts.denials
+        if grants > 0 {
+            result.measures[.lockRequestsPerStart] =
+                Double(windowCosts.claimRequests) / Double(grants)
+        }
         result.measures[.claims] = Double(costs.claims) / tasks
         result.measures[.claimsWasted] = Double(costs.denials) / Double(costs.claims)
         let delays = self.tasks.filter { $0.submitted >= warmUpEnd }

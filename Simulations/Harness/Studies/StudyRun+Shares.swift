@@ -4,20 +4,25 @@ import Model
 extension StudyRun {
     // MARK: Users
 
+    /// What each user's tasks held of the cluster, from the end of the warm-up to the last submission.
+    var heldShares: [ResourceTotal] { meanShares(spans.lazy.map { ($0.task, $0.from, $0.to) }) }
+
+    /// The same if tasks ran at the given times.
+    func meanShares(_ runs: some Sequence<(task: Int, from: Int64, to: Int64)>) -> [ResourceTotal] {
+        var totals = users.map { _ in ResourceTotal() }
+        let window = Double(max(1, lastSubmission - warmUpEnd))
+        for run in runs {
+            let length = Double(min(run.to, lastSubmission) - max(run.from, warmUpEnd))
+            guard length > 0 else { continue }
+            totals[tasks[run.task].user].add(tasks[run.task].demand, times: length / window)
+        }
+        let capacity = ResourceTotal(capacities)
+        return totals.map { $0.shares(of: capacity) }
+    }
+
     /// The shares of the users who have submitted something that counts.
     var userShares: [UserShare] {
-        var cpu = users.map { _ in 0.0 }
-        var bytes = users.map { _ in 0.0 }
-        for span in spans {
-            let length = Double(min(span.to, lastSubmission) - max(span.from, warmUpEnd))
-            guard length > 0 else { continue }
-            let task = tasks[span.task]
-            cpu[task.user] += length * Double(task.demand.cpuMillis)
-            bytes[task.user] += length * Double(task.demand.memoryBytes)
-        }
-        let window = Double(max(1, lastSubmission - warmUpEnd))
-        let cores = capacities.reduce(0.0) { $0 + Double($1.cpuMillis) } * window
-        let memory = capacities.reduce(0.0) { $0 + Double($1.memoryBytes) } * window
+        let held = heldShares
         var waits: [[Double]] = users.map { _ in [] }
         var slowdowns: [[Double]] = users.map { _ in [] }
         for task in tasks where task.submitted >= warmUpEnd && task.ended != nil {
@@ -26,8 +31,8 @@ extension StudyRun {
         }
         return users.indices.filter { !waits[$0].isEmpty }.map {
             UserShare(
-                name: users[$0].name, weight: users[$0].weight, cpuShare: cpu[$0] / max(1, cores),
-                memoryShare: bytes[$0] / max(1, memory), waitMean: Statistics.mean(waits[$0]),
+                name: users[$0].name, weight: users[$0].weight, cpuShare: held[$0].cpu,
+                memoryShare: held[$0].memory, waitMean: Statistics.mean(waits[$0]),
                 slowdownMean: Statistics.mean(slowdowns[$0]))
         }
     }
@@ -41,6 +46,31 @@ extension StudyRun {
         if let most = slowdowns.max(), let least = slowdowns.min(), least > 0 {
             result.measures[.userSlowdownRatio] = most / least
         }
+    }
+
+    /// Compares backlogged users with their fair shares, and measures the waits of the others.
+    ///
+    /// The workload alone decides who is backlogged, so it is the same users for every scheduler.
+    func measureFairShares(_ result: inout FairnessResult) {
+        guard users.count > 1 else { return }
+        let demands = meanShares(
+            tasks.enumerated().lazy.map { ($0, $1.submitted, $1.submitted + $1.service) })
+        let fair = FairShares(of: users, demands: demands)
+        let held = heldShares.map(\.dominant)
+        // Higher priorities may leave a user nothing; what that user takes, the others lack.
+        let backlogged = users.indices.filter { fair.isBacklogged($0) && fair[$0] > 0 }
+        result.measures[.shareDeviation] = backlogged.map { abs(held[$0] / fair[$0] - 1) }.max()
+        result.measures[.shareDeviationFromCentral] = backlogged.compactMap { user in
+            guard user < centralShares.count, centralShares[user] > 0 else { return nil }
+            return abs(held[user] / centralShares[user] - 1)
+        }.max()
+        var waits: [[Double]] = users.map { _ in [] }
+        for task in tasks where task.submitted >= warmUpEnd && !fair.isBacklogged(task.user) {
+            guard let started = task.started else { continue }
+            waits[task.user].append(Double(started - task.submitted) / 1e9)
+        }
+        result.measures[.lightWaitP95] = waits.filter { !$0.isEmpty }
+            .map { Statistics.quantile(0.95, of: $0.sorted()) }.max()
     }
 
     // MARK: Starvation

@@ -119,6 +119,8 @@ package struct StudyRun: Sendable {
     package var disturbance: ClosedRange<Int64>?
     /// How long each task would have waited in one line before all nodes.
     package var fairWaits: [Int64] = []
+    /// Each user's dominant share under a central queue with Dominant Resource Fairness.
+    package var centralShares: [Double] = []
     /// How long claims took from the request to the answer, in seconds.
     package var claimLatencies: [Double] = []
     /// The end of the warm-up.
@@ -129,6 +131,8 @@ package struct StudyRun: Sendable {
     package var end: Int64 = 0
     /// What it cost from the end of the warm-up on.
     package var costs = Costs()
+    /// What it cost from the end of the warm-up to the last submission.
+    package var windowCosts = Costs()
     /// What went wrong, if anything: nothing may.
     package var violation: Violation?
 

@@ -64,7 +64,7 @@ extension StudyTrial {
     }
 
     /// A tiny run in which all decide that decide in this one: the same scheduler and fidelity, the same
-    /// shapes of arrivals and run times, the same kinds of incidents.
+    /// shapes of arrivals and run times, the same users and kinds of incidents.
     ///
     /// It has enough nodes for changes to be pushed down a tree.
     package var probe: FairnessStudy {
@@ -73,6 +73,15 @@ extension StudyTrial {
         if case .policy = study.policy.kind { probe.fidelity = study.fidelity }
         probe.arrivals = study.arrivals
         probe.service = study.service
+        if study.users.count > 1 {
+            // Users are ordered only in a backlog.
+            probe.users = study.users.map { user in
+                var user = user
+                (user.cpus, user.memory) = (0, ByteCount(0))
+                return user
+            }
+            (probe.coresPerNode, probe.load) = (1, 2)
+        }
         probe.incidents = study.incidents
         for number in probe.incidents.indices {
             // While there are tasks.

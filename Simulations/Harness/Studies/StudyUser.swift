@@ -1,7 +1,9 @@
+import Model
+
 /// Somebody who submits tasks in a study.
 ///
-/// The production core knows no users: it takes tasks in the order in which its nodes hear of them.
-/// A study labels tasks with their users and says what shares these got.
+/// The production core gets the name as each task's submitter, and the priority. It has no weights:
+/// those count only in the measures and in the reference scheduler `centralDRF`.
 package struct StudyUser: Hashable, Sendable, StudyValue {
     /// What the user is called.
     package var name: String
@@ -13,6 +15,8 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
     package var cpus: Double
     /// How much memory they ask for; 0 for what the study says.
     package var memory: ByteCount
+    /// The priority of the user's tasks; higher ones start first.
+    package var priority = 0
 
     /// A user of whom nothing in particular is known.
     package init(_ name: String, weight: Double = 1, share: Double = 1) {
@@ -23,7 +27,7 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
         memory = ByteCount(0)
     }
 
-    /// `NAME(weight=1, share=1, cpus=0, memory=0)`.
+    /// `NAME(weight=1, share=1, cpus=0, memory=0, priority=0)`.
     package init(text: String) throws(StudyError) {
         var call = try CallText(text)
         guard !call.name.isEmpty else { throw StudyError("a user needs a name") }
@@ -32,6 +36,8 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
         share = try call.take("share", 1, in: 1e-6...1e6)
         cpus = try call.take("cpus", 0, in: 0.0...1_024)
         memory = try call.take("memory", ByteCount(0))
+        let priorities = Int(TaskSpec.priorities.lowerBound)...Int(TaskSpec.priorities.upperBound)
+        priority = try call.take("priority", 0, in: priorities)
         try call.finish()
     }
 
@@ -42,6 +48,7 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
             [
                 ("weight", weight.text, "1"), ("share", share.text, "1"),
                 ("cpus", cpus.text, "0"), ("memory", memory.text, "0"),
+                ("priority", priority.text, "0"),
             ])
     }
 }

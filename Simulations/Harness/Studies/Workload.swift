@@ -31,16 +31,17 @@ package struct Workload: Sendable {
         var services = seeds.split()
         var demands = seeds.split()
         var owners = seeds.split()
-        let jobCount = (study.taskCount + study.tasksPerJob - 1) / study.tasksPerJob
+        let taskCount = study.drawnTaskCount
+        let jobCount = (taskCount + study.tasksPerJob - 1) / study.tasksPerJob
         let times = study.arrivals.times(
             count: jobCount, interval: study.taskInterval * Double(study.tasksPerJob),
             using: &arrivals)
         let lengths = study.service.distribution(mean: study.meanService.seconds)
-        tasks.reserveCapacity(study.taskCount)
+        tasks.reserveCapacity(taskCount)
         for (number, time) in times.enumerated() {
             let user = Workload.pick(study.users, using: &owners)
             let demand = study.demand(of: study.users[user], using: &demands)
-            let count = min(study.tasksPerJob, study.taskCount - tasks.count)
+            let count = min(study.tasksPerJob, taskCount - tasks.count)
             for _ in 0..<count {
                 tasks.append(
                     StudyRun.Task(

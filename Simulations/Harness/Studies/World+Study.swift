@@ -27,13 +27,14 @@ extension World {
         case .reference(let reference): reference.perform(study, &run)
         }
         run.fairWaits = workload.fairWaits(study)
+        if run.users.count > 1 { run.centralShares = workload.centralShares(study) }
         return run.result(study)
     }
 
     /// A cluster in which nothing goes wrong but what the study says.
     private convenience init(_ study: FairnessStudy, _ policy: StealPolicy) {
         var scenario = Scenario(
-            seed: study.seed, nodeCount: study.nodeCount, taskCount: study.taskCount)
+            seed: study.seed, nodeCount: study.nodeCount, taskCount: study.drawnTaskCount)
         scenario.faultKinds = []
         scenario.profile = .lan
         scenario.policy = policy
@@ -57,11 +58,12 @@ extension World {
         let start = now
         var before = StudyRun.Costs()
         if checker.violation == nil {
-            submit(run.tasks, from: start)
+            submit(run.tasks, of: run.users, from: start)
             plan(study, from: start)
             self.run(until: start + run.warmUpEnd)
             before = costs
             self.run(until: start + run.lastSubmission)
+            run.windowCosts = costs - before
             finish(within: run.finishingLimit(study))
         }
         for (number, job) in clients.jobs.enumerated() {
@@ -77,11 +79,13 @@ extension World {
         run.violation = checker.violation
     }
 
-    private func submit(_ tasks: [StudyRun.Task], from start: Int64) {
+    private func submit(_ tasks: [StudyRun.Task], of users: [StudyUser], from start: Int64) {
         for task in tasks {
             let due = start + task.submitted
             var spec = TaskSpec(command: ["sleep", "\(Double(task.service) / 1e9)"])
             spec.resources = task.demand
+            spec.submitter = users[task.user].name
+            spec.priority = Int32(users[task.user].priority)
             let wall = VirtualClock().wall(at: due)
             let number = clients.add(
                 Job(id: TaskID(at: wall, using: &clients.random), spec: spec))

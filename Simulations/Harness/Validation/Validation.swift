@@ -28,6 +28,8 @@ package enum ModelMutation: String, Hashable, Sendable, CaseIterable {
     case probesLate
     /// A claim is seen after twice the latency.
     case seesLate
+    /// The oldest task starts first, whoever submitted it.
+    case ignoresShares
 }
 
 /// One published figure, and what became of it here.
@@ -100,7 +102,7 @@ package enum Validation {
     /// All cases, in the order of the table.
     package static let cases: [ValidationCase] = [
         erlang, supermarket, finiteSupermarket, stealing, rumours, tablePush, gossipRounds,
-        detection, sparrow, claimRace,
+        detection, sparrow, claimRace, dominantResourceFairness,
     ]
 
     /// One number from each of several runs with seeds of their own.

@@ -80,7 +80,7 @@ final class StudyProgress: @unchecked Sendable {
     /// About how long a run takes, in no unit: every node of the whole core hears of every task, and a
     /// reference scheduler has no core.
     private static func weight(of trial: StudyTrial) -> Double {
-        let tasks = Double(trial.study.taskCount)
+        let tasks = Double(trial.study.drawnTaskCount)
         guard case .policy = trial.study.policy.kind else { return tasks * 0.03 }
         switch trial.study.fidelity {
         case .whole: return tasks * Double(trial.study.nodeCount + 1)

@@ -1,0 +1,49 @@
+import Model
+
+/// What each user's tasks hold of a cluster.
+///
+/// The reference schedulers count for themselves, so that a mistake in the production core's
+/// accounting does not reach its yardstick.
+struct UserUsage: Sendable {
+    private var held: [ResourceTotal]
+    private let capacity: ResourceTotal
+
+    init(userCount: Int, capacities: [Resources]) {
+        held = Array(repeating: ResourceTotal(), count: userCount)
+        capacity = ResourceTotal(capacities)
+    }
+
+    /// Counts tasks that start, or with a negative count tasks that end.
+    mutating func add(_ count: Int, of demand: Resources, to user: Int) {
+        held[user].add(demand, times: Double(count))
+    }
+
+    /// The largest share of any resource that a user holds.
+    func dominantShare(of user: Int) -> Double { held[user].shares(of: capacity).dominant }
+}
+
+/// Processor time and memory summed over many tasks or nodes, which may exceed what `Resources` holds.
+struct ResourceTotal: Sendable {
+    var cpu = 0.0
+    var memory = 0.0
+
+    /// The larger of the two; meaningful for shares.
+    var dominant: Double { max(cpu, memory) }
+
+    mutating func add(_ amount: Resources, times factor: Double = 1) {
+        cpu += Double(amount.cpuMillis) * factor
+        memory += Double(amount.memoryBytes) * factor
+    }
+
+    /// Each resource as a fraction of a whole.
+    func shares(of whole: ResourceTotal) -> ResourceTotal {
+        ResourceTotal(cpu: cpu / max(1, whole.cpu), memory: memory / max(1, whole.memory))
+    }
+}
+
+extension ResourceTotal {
+    /// The sum of the amounts.
+    init(_ amounts: [Resources]) {
+        for amount in amounts { add(amount) }
+    }
+}
