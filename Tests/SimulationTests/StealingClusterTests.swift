@@ -16,9 +16,10 @@ import Testing
         var speeds = "1"
         var delay = "100us-600us"
         var bursts = false
+        var users = "user"
 
         var testDescription: String {
-            "\(policy), \(nodes) nodes, load \(load), \(cpus) cores\(bursts ? ", bursts" : "")"
+            "\(policy), \(nodes) nodes, load \(load), \(cpus) cores\(bursts ? ", bursts" : ""), \(users)"
         }
 
         func study() throws -> FairnessStudy {
@@ -29,6 +30,7 @@ import Testing
             try study.set("cpus", to: cpus)
             try study.set("speeds", to: speeds)
             try study.set("delay", to: delay)
+            try study.set("users", to: users)
             if bursts { try study.set("arrivals", to: "bursts(size=400)") }
             return study
         }
@@ -48,6 +50,7 @@ import Testing
         Setting(policy: "binPacking", cpus: "0.25,1,4"), Setting(policy: "none", nodes: 6),
         Setting(policy: "random"), Setting(policy: "memoryless"),
         Setting(speeds: "1,0.5", delay: "5ms"), Setting(tasks: 1_200, bursts: true),
+        Setting(nodes: 20, load: 2, users: "flood(share=6),large(cpus=2),urgent(priority=1)"),
     ])
     func `who looks at candidates in turn finds what all nodes would find`(
         setting: Setting
@@ -140,6 +143,26 @@ import Testing
 
 /// Pushes down the production tree.
 @Suite struct NewsDelaysTests {
+    @Test func `a share changes at its origin at once, and elsewhere when the push arrives`() {
+        let delays = NewsDelays(
+            nodeCount: 2, delay: DelayRange(.nanoseconds(5), .nanoseconds(5)), seed: 1)
+        let core = Resources(cpuMillis: 1_000, memoryBytes: 0)
+        var shares = DelayedShares(capacity: core + core, delays: delays)
+        func record(isClaim: Bool, at time: Int64) {
+            shares.record(
+                DelayedShares.Change(
+                    isClaim: isClaim, demand: core, key: QueueKey(submitter: "anna"), time: time,
+                    origin: 0, told: time + 2, pattern: 0))
+        }
+        func views(at time: Int64) -> [Double] {
+            [0, 1].map { shares.view(from: $0, at: time).share(of: "anna") }
+        }
+        record(isClaim: true, at: 10)
+        #expect(views(at: 16) == [0.5, 0] && views(at: 17) == [0.5, 0.5])
+        record(isClaim: false, at: 20)
+        #expect(views(at: 26) == [0, 0.5] && views(at: 27) == [0, 0])
+    }
+
     @Test(arguments: [1, 2, 9, 10, 300])
     func `every node hears of everything, its origin at once`(nodes: Int) {
         let delay = DelayRange(.microseconds(100), .microseconds(600))

@@ -55,8 +55,13 @@ extension StealingCluster {
         run.tasks[number].claimed = now
         var draws = self.draws(for: number, .claim)
         let told = push(from: node, &draws)
-        news[number].claim(
-            by: node, at: now, told: told, draws.index(below: delays.patternCount))
+        let pattern = draws.index(below: delays.patternCount)
+        news[number].claim(by: node, at: now, told: told, pattern)
+        changeShares(for: task, isClaim: true, on: node, told: told, pattern)
+        if open[task.user].countClaim() {
+            let rest = open[task.user].numbers.filter { !isKnownAsClaimed(Int($0)) }
+            open[task.user].prune(keeping: rest)
+        }
         news[number].token = token
         if isEager {
             for other in nodes.indices where other != node {
@@ -91,6 +96,15 @@ extension StealingCluster {
         }
     }
 
+    private mutating func changeShares(
+        for task: StudyRun.Task, isClaim: Bool, on node: Int, told: Int64, _ pattern: Int
+    ) {
+        shares.record(
+            DelayedShares.Change(
+                isClaim: isClaim, demand: task.demand, key: open[task.user].key, time: now,
+                origin: places[node], told: told, pattern: pattern))
+    }
+
     private mutating func noteAnswer(to node: Int) {
         guard nodes[node].asked >= run.warmUpEnd else { return }
         run.claimLatencies.append(Double(now - nodes[node].asked) / 1e9)
@@ -107,7 +121,9 @@ extension StealingCluster {
         run.tasks[number].ended = now
         run.spans.append(StudyRun.Span(node: node, task: number, from: started, to: now))
         var draws = self.draws(for: number, .end)
-        _ = push(from: node, &draws)
+        let told = push(from: node, &draws)
+        let pattern = draws.index(below: delays.patternCount)
+        changeShares(for: run.tasks[number], isClaim: false, on: node, told: told, pattern)
         // Machines report nothing here.
         nodes[node].stealer.release(run.tasks[number].demand, reservedAfter: 0)
         steal(node)

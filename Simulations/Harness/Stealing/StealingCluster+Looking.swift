@@ -18,7 +18,7 @@ extension StealingCluster {
             let position = place - Int(task.start)
             let node = ring[position >= 0 ? position : position + ring.count]
             // Who has no room, or waits for an answer, looks at everything when that changes.
-            guard mayAsk[node] else { continue }
+            guard mayAsk[node], nodes[node].hasRoom(for: run.tasks[number].demand) else { continue }
             let heard = hearing(of: number, by: node)
             if heard > now {
                 lookLater(at: number, by: node, from: heard + shortestWaits[place])
@@ -74,9 +74,7 @@ extension StealingCluster {
         guard isEager else { return steal(node, afterChange: false) }
         // Somebody may be that quick.
         guard overtaking(of: number, by: node) > now else { return }
-        nodes[node].stealer.offer(
-            id(of: number), resources: run.tasks[number].demand, at: Instant(nanoseconds: now),
-            generator: generator(of: number, for: node))
+        offer(number, to: node)
         steal(node)
     }
 
@@ -103,7 +101,10 @@ extension StealingCluster {
             mayAsk[node] = nodes[node].mayAsk(for: leastDemand)
         }
         let time = Instant(nanoseconds: now)
-        guard var pass = nodes[node].stealer.beginPass(mayAsk: true, at: time) else { return }
+        // Without candidates a pass does not read the shares.
+        let view = isEager || !offered.isEmpty ? shares.view(from: places[node], at: now) : .init()
+        guard var pass = nodes[node].stealer.beginPass(mayAsk: true, shares: view, at: time)
+        else { return }
         var chosen: [Int] = []
         while chosen.count < Stealer.batchMax,
             let choice = nodes[node].stealer.next(of: &pass, at: time)
@@ -124,24 +125,20 @@ extension StealingCluster {
             let refusals = nodes[node].refusals
             nodes[node].refusals = refusals.filter { overtaking(of: Int($0.task), by: node) > now }
         }
-        var seen: [Int] = []
-        var isAnyDue = false
+        let lists = open.indices.map { known(of: $0, to: node, afterChange: afterChange) }
         var later: [(task: Int, time: Int64)] = []
-        for (position, number) in known(to: node, afterChange: afterChange).enumerated() {
-            guard isDue(number, for: node) else { continue }
-            let due = earliestClaim(of: number, by: node)
-            if position < Stealer.windowCount {
-                seen.append(number)
-                isAnyDue = isAnyDue || due <= now
-            } else if due <= now {
-                // Older ones hide it: whatever the node hears of next makes it look again.
-                stalled.insert(Int32(node))
+        for list in lists {
+            for (position, number) in list.enumerated() where isDue(number, for: node) {
+                let due = earliestClaim(of: number, by: node)
+                if due > now {
+                    later.append((number, due))
+                } else if position < Stealer.windowCount {
+                    return offerWindows(of: lists, to: node)
+                } else {
+                    // Older ones hide it: whatever the node hears of next makes it look again.
+                    stalled.insert(Int32(node))
+                }
             }
-            if due > now { later.append((number, due)) }
-        }
-        if isAnyDue {
-            for number in seen { offer(number, to: node) }
-            return seen
         }
         if afterChange {
             for (number, due) in later { lookLater(at: number, by: node, from: due) }
@@ -149,32 +146,46 @@ extension StealingCluster {
         return []
     }
 
-    /// The open tasks of which a node has heard; of many the oldest, in the order in which it has.
-    private mutating func known(to node: Int, afterChange: Bool) -> [Int] {
+    /// Offers the oldest tasks of each user, and returns them.
+    private mutating func offerWindows(of lists: [[Int]], to node: Int) -> [Int] {
+        let offered = lists.flatMap { $0.prefix(Stealer.windowCount) }
+            .filter { mayGoEarly || isDue($0, for: node) }
+        for number in offered { offer(number, to: node) }
+        return offered
+    }
+
+    /// Whether a node may ask for a task before its turn, in place of another user's overdue task.
+    private var mayGoEarly: Bool { open.count > 1 }
+
+    /// A user's open tasks of which a node has heard; of many the oldest, in the order in which it has.
+    private mutating func known(of user: Int, to node: Int, afterChange: Bool) -> [Int] {
+        guard let least = open[user].leastDemand, nodes[node].hasRoom(for: least) else { return [] }
         var known: [(heard: Int64, task: Int)] = []
-        let isBacklog = open.count > Stealer.windowCount
-        for number in open {
+        let isBacklog = open[user].numbers.count > Stealer.windowCount
+        for number in open[user].numbers {
             let number = Int(number)
-            guard isBacklog || isDue(number, for: node) else { continue }
+            guard isBacklog || mayGoEarly || isDue(number, for: node) else { continue }
             // What is behind the oldest is looked at for a while: it may be among them soon.
             if known.count >= 4 * Stealer.windowCount { break }
             guard overtaking(of: number, by: node) > now else { continue }
             let heard = hearing(of: number, by: node)
             if heard <= now {
                 // What finds no room hides nothing.
-                guard nodes[node].hasRoom(for: run.tasks[number].demand) else { continue }
+                let demand = run.tasks[number].demand
+                guard demand == least || nodes[node].hasRoom(for: demand) else { continue }
                 known.append((heard, number))
             } else if afterChange, isDue(number, for: node) {
                 lookLater(at: number, by: node, from: heard)
             }
         }
-        if known.count > Stealer.windowCount { known.sort { $0 < $1 } }
+        if known.count > Stealer.windowCount || mayGoEarly { known.sort { $0 < $1 } }
         return known.map(\.task)
     }
 
     private mutating func offer(_ number: Int, to node: Int) {
         nodes[node].stealer.offer(
             id(of: number), resources: run.tasks[number].demand,
+            key: open[run.tasks[number].user].key,
             at: Instant(nanoseconds: hearing(of: number, by: node)),
             generator: generator(of: number, for: node))
         if let refusal = nodes[node].refusals.first(where: { $0.task == number }) {

@@ -48,10 +48,9 @@ struct StealingCluster {
     var mayAsk: [Bool]
     /// What nodes hear of each task that was submitted.
     var news: [TaskNews] = []
-    /// The tasks that are not claimed, or of which a node may not know that yet; in the order of their
-    /// submission.
-    var open: [Int32] = []
-    private var openCountMax = StealingCluster.openCountMin
+    /// The open tasks of each user.
+    var open: [OpenTasks]
+    var shares: DelayedShares
     let delays: NewsDelays
     var lock: LockCluster
     /// For each place of a candidate, how long it waits at least, in nanoseconds.
@@ -65,8 +64,6 @@ struct StealingCluster {
     /// The least that any task asks for.
     let leastDemand: Resources
     private var ids: SeededGenerator
-
-    private static let openCountMin = 64
 
     init(_ study: FairnessStudy, _ policy: StealPolicy, _ run: StudyRun, isEager: Bool = false) {
         self.study = study
@@ -93,11 +90,9 @@ struct StealingCluster {
         shortestWaits = ring.indices.map {
             policy.rule.shortestWait(lag: policy.lag(at: $0)).nanoseconds
         }
-        leastDemand = run.tasks.reduce(run.tasks.first?.demand ?? .zero) { least, task in
-            Resources(
-                cpuMillis: min(least.cpuMillis, task.demand.cpuMillis),
-                memoryBytes: min(least.memoryBytes, task.demand.memoryBytes))
-        }
+        open = OpenTasks.lists(for: run)
+        shares = DelayedShares(capacity: run.capacities.reduce(.zero, +), delays: delays)
+        leastDemand = run.tasks.reduce(run.tasks.first?.demand ?? .zero) { $0.least($1.demand) }
         news.reserveCapacity(run.tasks.count)
         self.run.spans.reserveCapacity(run.tasks.count)
     }
@@ -113,11 +108,13 @@ struct StealingCluster {
         if let first = run.tasks.first { queue.insert(.submission, at: first.submitted) }
         let limit = run.lastSubmission + run.finishingLimit(study).nanoseconds
         var before: StudyRun.Costs?
+        var submitting: StudyRun.Costs?
         while endedCount < run.tasks.count, lock.problem == nil {
             let (due, lockDue) = (queue.firstTime ?? .max, lock.nextTime ?? .max)
             let time = min(due, lockDue)
             guard time <= limit else { break }
             if time > run.warmUpEnd, before == nil { before = run.costs }
+            if time > run.lastSubmission, submitting == nil { submitting = run.costs }
             now = time
             run.costs.events += 1
             if lockDue <= due {
@@ -127,6 +124,7 @@ struct StealingCluster {
             }
         }
         run.end = now
+        run.windowCosts = (submitting ?? run.costs) - (before ?? StudyRun.Costs())
         run.costs = run.costs - (before ?? StudyRun.Costs())
         run.costs.countsMessages = false
         if let problem = lock.problem {
@@ -174,11 +172,7 @@ struct StealingCluster {
                 first: Int32(ring[start == 0 ? 0 : ring.count - start]),
                 firstDelay: draws.nanoseconds(study.delay.least, study.delay.most),
                 pattern: Int32(draws.index(below: delays.patternCount))))
-        open.append(Int32(number))
-        if open.count > openCountMax {
-            open = open.filter { !isKnownAsClaimed(Int($0)) }
-            openCountMax = max(StealingCluster.openCountMin, 2 * open.count)
-        }
+        open[task.user].append(number)
         if isEager {
             for node in nodes.indices {
                 queue.insert(

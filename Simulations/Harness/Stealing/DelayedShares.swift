@@ -1,0 +1,62 @@
+import Cluster
+import Model
+
+/// The submitters' shares as each node knows them: a claim or an end counts once its push has arrived.
+///
+/// Nodes differ only in the last few milliseconds, so they share one value for everything older.
+struct DelayedShares {
+    /// A task was claimed, or has ended.
+    struct Change {
+        var isClaim: Bool
+        var demand: Resources
+        var key: QueueKey
+        /// When it happened, in nanoseconds.
+        var time: Int64
+        /// Where, as a place in the ring.
+        var origin: Int
+        /// When the origin told the others.
+        var told: Int64
+        /// Which of the `NewsDelays` its push takes.
+        var pattern: Int
+    }
+
+    private var settled: ClusterShares
+    /// The changes that are not in `settled`, oldest first.
+    private var recent: [Change] = []
+    private let delays: NewsDelays
+
+    init(capacity: Resources, delays: NewsDelays) {
+        settled = ClusterShares(capacity: capacity)
+        self.delays = delays
+    }
+
+    /// Adds a change that happens now.
+    mutating func record(_ change: Change) {
+        let known = recent.prefix { $0.told + delays.longest <= change.time }.count
+        for old in recent[..<known] { settled.apply(old) }
+        recent.removeFirst(known)
+        recent.append(change)
+    }
+
+    /// What the node at a place in the ring knows; it knows its own changes at once.
+    func view(from place: Int, at now: Int64) -> ClusterShares {
+        var shares = settled
+        for change in recent
+        where change.origin == place
+            || change.told + delays.delay(change.pattern, from: change.origin, to: place) <= now
+        {
+            shares.apply(change)
+        }
+        return shares
+    }
+}
+
+extension ClusterShares {
+    fileprivate mutating func apply(_ change: DelayedShares.Change) {
+        if change.isClaim {
+            claimed(change.demand, by: change.key, at: Instant(nanoseconds: change.time))
+        } else {
+            released(change.demand, by: change.key)
+        }
+    }
+}

@@ -1,0 +1,57 @@
+import Cluster
+import Model
+
+/// One user's tasks that are not claimed, or of whose claim a node may not have heard yet.
+struct OpenTasks {
+    /// The queue that they join on each node.
+    let key: QueueKey
+    /// The least that any of the user's tasks asks for; `nil` if the user has none.
+    private(set) var leastDemand: Resources?
+    /// In the order of their submission; claimed ones are removed some time later.
+    private(set) var numbers: [Int32] = []
+    private var claimsSincePruning = 0
+
+    /// Fewer claimed tasks are not worth removing.
+    private static let pruningClaimsMin = 32
+
+    /// One empty list for each user of a run.
+    static func lists(for run: StudyRun) -> [OpenTasks] {
+        var lists = run.users.map {
+            OpenTasks(key: QueueKey(submitter: $0.name, priority: Int32($0.priority)))
+        }
+        for task in run.tasks {
+            lists[task.user].leastDemand =
+                lists[task.user].leastDemand?.least(task.demand) ?? task.demand
+        }
+        return lists
+    }
+
+    private init(key: QueueKey) {
+        self.key = key
+    }
+
+    mutating func append(_ number: Int) { numbers.append(Int32(number)) }
+
+    /// Counts a claim, and returns whether it is time to `prune`.
+    ///
+    /// Each look passes over the claimed tasks, and pruning reads all: the square root balances both.
+    mutating func countClaim() -> Bool {
+        claimsSincePruning += 1
+        return claimsSincePruning >= OpenTasks.pruningClaimsMin
+            && claimsSincePruning * claimsSincePruning >= numbers.count
+    }
+
+    mutating func prune(keeping open: [Int32]) {
+        numbers = open
+        claimsSincePruning = 0
+    }
+}
+
+extension Resources {
+    /// The smaller amount of cores and of memory.
+    func least(_ other: Resources) -> Resources {
+        Resources(
+            cpuMillis: min(cpuMillis, other.cpuMillis),
+            memoryBytes: min(memoryBytes, other.memoryBytes))
+    }
+}
