@@ -178,7 +178,7 @@ extension StealingCluster {
                 lookLater(at: number, by: node, from: heard)
             }
         }
-        if known.count > Stealer.windowCount || mayGoEarly { known.sort { $0 < $1 } }
+        known.sort { $0 < $1 }
         return known.map(\.task)
     }
 
