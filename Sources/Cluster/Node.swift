@@ -103,7 +103,9 @@ package struct Node: Sendable {
         route(event, at: now, emit: emit)
         startIfReady(at: now, emit: emit)
         if arrays.hasWork, !isSuspended { advanceArrays(at: now, emit: emit) }
-        if schedules.hasWork, !isSuspended { advanceSchedules(at: now, emit: emit) }
+        if schedules.hasWork, !isSuspended {
+            perform(schedules.step(table, scheduleContext(at: now)), at: now, emit: emit)
+        }
         if scheduler.stealer.isPassNeeded { claimTasks(at: now, emit: emit) }
         if gate.hasCloses, !isSuspended {
             perform(gate.dueCloses(lock, table, membership, at: now), at: now, emit: emit)

@@ -47,6 +47,8 @@ enum Action {
     case wakeScheduler
     case gate(StartGate.Command)
     case supervisor(ContainerSupervisor.Command)
+    /// Serve a request again that has waited for the clock.
+    indirect case serve(RequestID, ScheduleRequest)
     /// Look at a task again, after anything about it has changed.
     case reconsider(TaskID)
     /// Keep the tail of this container's log on other nodes.

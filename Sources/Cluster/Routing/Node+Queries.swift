@@ -46,9 +46,7 @@ extension Node {
 
     /// What is known about a task; `nil` when there is no such task here.
     package func task(_ id: TaskID) -> TaskStatus? {
-        guard let record = table.record(id), !record.isResultPage, !record.isSchedule else {
-            return nil
-        }
+        guard let record = table.record(id), record.isTask else { return nil }
         return status(of: record, QuorumLoss(lock, membership))
     }
 

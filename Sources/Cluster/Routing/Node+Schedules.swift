@@ -21,10 +21,7 @@ extension Node {
     package var schedulesRefusal: Refusal? { features.refusal(of: .schedules) }
 
     func scheduleContext(at now: Instant) -> ScheduleContext {
-        ScheduleContext(
-            now: now, wall: clock.wall.time(at: now), agreedTime: clock.agreedTime(at: now),
-            disagreement: clock.disagreement(at: now), ring: scheduler.stealer.ring,
-            isActive: lifecycle.phase == .active, mutation: configuration.mutation)
+        ScheduleContext(clock, scheduler.stealer.ring, lifecycle, configuration, at: now)
     }
 
     mutating func route(schedule request: ScheduleRequest, _ id: RequestID, at now: Instant)
@@ -32,9 +29,8 @@ extension Node {
     {
         if case .add = request, let refusal = schedulesRefusal { throw refusal }
         if lifecycle.hasHandedOver { throw .leavingNode }
-        return
-            switch try schedules.requests.plan(request, for: id, table, scheduleContext(at: now))
-        {
+        let plan = try schedules.requests.plan(request, id, table, scheduleContext(at: now))
+        return switch plan {
         case .submit(let spec, let task, let ack):
             try submit(spec, as: task, ack: ack, for: id, at: now)
         case .setPause(let task, let register): try writes.setPause(register, of: task, id, table)
@@ -43,14 +39,5 @@ extension Node {
                 task, for: id, table, hasHandedOver: false, hasPeers: feed.hasPeers, at: now)
         case .held(let end): [schedules.alarm, .timer(.schedules(.wake), due: end)]
         }
-    }
-
-    /// Serves the requests that waited for the clock, and the schedules that have changed.
-    mutating func advanceSchedules(at now: Instant, emit: (NodeEffect) -> Void) {
-        if let (ready, refusals) = schedules.requests.release(scheduleContext(at: now)) {
-            for (id, request) in ready { serve(.schedule(request), id, at: now, emit: emit) }
-            perform(refusals + [schedules.alarm], at: now, emit: emit)
-        }
-        perform(schedules.step(table, scheduleContext(at: now)), at: now, emit: emit)
     }
 }

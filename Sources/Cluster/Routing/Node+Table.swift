@@ -14,7 +14,7 @@ extension Node {
             index(task, at: now, emit: emit)
             perform(arrays.changed(task, table, at: now), at: now, emit: emit)
             schedules.changed(task, table)
-            if let record = table.record(task), record.isResultPage || record.isSchedule { break }
+            guard table.record(task)?.isTask != false else { break }
             reconsider(task, at: now, emit: emit)
             emit(.observe(.taskChanged(task)))
         case .stored(let task, let copies):
@@ -66,7 +66,7 @@ extension Node {
             arrays.setAside(task, at: now)
             return
         }
-        guard !record.isResultPage, !record.isSchedule else { return }
+        guard record.isTask else { return }
         if record.spec.array != nil {
             return arrays.review(
                 task, gate.verdict(of: record), isHeldBack: gate.holdsBack(record), at: now)

@@ -32,7 +32,7 @@ struct ScheduleRequests: Sendable {
 
     /// Checks a request, and says what to do for it.
     mutating func plan(
-        _ request: ScheduleRequest, for id: RequestID, _ table: TableReplica,
+        _ request: ScheduleRequest, _ id: RequestID, _ table: TableReplica,
         _ context: ScheduleContext
     ) throws(Refusal) -> Plan {
         switch request {
@@ -59,21 +59,19 @@ struct ScheduleRequests: Sendable {
         }
     }
 
-    /// Takes out the requests that can go on, and refuses those that have waited in vain.
-    mutating func release(_ context: ScheduleContext)
-        -> (ready: [(RequestID, ScheduleRequest)], refusals: [Action])?
-    {
+    /// Lets the requests go on once the clocks agree, and refuses those that have waited in vain.
+    mutating func release(_ context: ScheduleContext) -> [Action] {
         let isAgreed = context.agreedTime != nil
         let over = held.prefix { isAgreed || $0.until <= context.now }
-        guard !over.isEmpty else { return nil }
+        guard !over.isEmpty else { return [] }
         held.removeFirst(over.count)
-        if isAgreed { return (over.map { ($0.id, $0.request) }, []) }
+        if isAgreed { return over.map { .serve($0.id, $0.request) } }
         let cause = context.disagreement ?? "its clock is not checked yet"
         let refusal = Refusal(
             .unavailable,
             "this node can't tell from when the schedule counts: \(cause); check its clock and "
                 + "its connection to the other nodes, or use another node")
-        return ([], over.map { .refuse($0.id, refusal) })
+        return over.map { .refuse($0.id, refusal) }
     }
 
     private mutating func hold(_ request: ScheduleRequest, _ id: RequestID, _ now: Instant)

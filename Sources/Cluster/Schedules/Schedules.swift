@@ -2,21 +2,6 @@ import Cron
 import Lock
 import Model
 
-/// What schedules need to know about their node at one moment.
-struct ScheduleContext {
-    let now: Instant
-    /// What this node's own clock shows, right or wrong.
-    let wall: WallTime
-    /// The time that most clocks have passed; `nil` while this node's clock disagrees with them.
-    let agreedTime: WallTime?
-    /// Why there is no agreed time.
-    let disagreement: String?
-    let ring: CandidateRing
-    /// Whether the node takes work; one that is leaving writes no runs.
-    let isActive: Bool
-    let mutation: NodeMutation?
-}
-
 /// Runs this node's share of all schedules.
 ///
 /// Events only queue a schedule, and `step` serves the queue. Between due times nothing is queued,
@@ -146,11 +131,11 @@ struct Schedules: Sendable {
     /// When `step` is needed at the latest, apart from timers and the alarm.
     var nextDeadline: Instant? { ready.isEmpty ? nil : lastStep + .milliseconds(1) }
 
-    /// Serves some of the queued schedules.
+    /// Serves the requests that waited for the clock, and some of the queued schedules.
     mutating func step(_ table: TableReplica, _ context: ScheduleContext) -> [Action] {
         lastStep = context.now
-        var actions: [Action] = []
-        var isAlarmNew = false
+        var actions = requests.release(context)
+        var isAlarmNew = !actions.isEmpty
         for _ in 0..<Self.stepsMax {
             guard let id = ready.popFirst() else { break }
             let step = step(id, table, context)

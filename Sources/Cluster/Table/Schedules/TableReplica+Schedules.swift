@@ -18,6 +18,9 @@ extension TaskRecord {
     /// Whether this is a schedule, which never runs.
     package var isSchedule: Bool { content.submission.content.spec.schedule != nil }
 
+    /// Whether this is a task, an array or a chunk: something with a state of its own.
+    var isTask: Bool { !isResultPage && !isSchedule }
+
     /// The local time at which this is due, if it is a scheduled run.
     var due: LocalMinute? {
         guard case .run(_, _, let due) = content.submission.content.spec.scheduleRole else {
