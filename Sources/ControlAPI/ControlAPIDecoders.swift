@@ -88,6 +88,7 @@ package enum ControlAPIDecoders {
             _ = try? Quantities.seconds(text)
             _ = try? Quantities.volume(text)
             _ = try? Quantities.time(text, now: WallTime(milliseconds: 1_700_000_000_000))
+            _ = try? Quantities.startTime(text, now: WallTime(milliseconds: 0), zone: .utc)
             _ = try? Quantities.signal(text)
             _ = try? Quantities.tmpfs(text)
             _ = try? Quantities.ulimit(text)

@@ -1,4 +1,5 @@
 import ControlAPI
+import Model
 import NIOHTTP1
 
 /// Tells the user of an attached run why nothing happens yet.
@@ -35,6 +36,9 @@ enum QueueHint {
             try await Task.sleep(for: delay)
         }
         try await Task.sleep(for: delay)
+        if let start = WallTime(api: try await look().spec?.notBefore), start + delay > .now {
+            try await Task.sleep(for: start + delay - .now)
+        }
         guard try await look().state == "queued" else { return }
         Output.error("client: no node has claimed the task yet; see: client why \(task)")
     }

@@ -9,7 +9,8 @@ struct RetryCommand: AsyncParsableCommand {
         discussion: """
             Submits a new task with the same command, options and input files, and prints its ID. \
             For an array, only the members that failed, were lost or were canceled run again, \
-            under their old indices. The task must have ended.
+            under their old indices. The task must have ended. A start time (--at) is kept only \
+            if the task never started.
 
             Example:
               client wait "$(client retry 3f9a)"

@@ -84,6 +84,12 @@ struct StatusPage {
         return [
             ("Submitted", submitted.map(age)),
             (
+                "Not before",
+                WallTime(api: task.spec?.notBefore).map {
+                    text($0, StartTime.distance(to: $0, now: now))
+                }
+            ),
+            (
                 "Started",
                 started.map {
                     text($0, "\(DurationText.precise($0 - (submitted ?? $0))) after submission")

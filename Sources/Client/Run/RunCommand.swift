@@ -34,6 +34,7 @@ struct RunCommand: AsyncParsableCommand {
               client run --here make test
               client run --upload data/ --download 'out/*.csv' ./train.py
               client run -d --name build --here --cpus 2 --memory 1G make -j2
+              client run -d --at 22:00 ./backup.sh
               client run -it --image alpine sh
               client run --array 1-1000 ./sim.sh
               find . -name '*.wav' | client run --here --each-line - ./encode {}
@@ -79,6 +80,9 @@ struct RunCommand: AsyncParsableCommand {
                     task: id, runsAgain: runsAgain, isArray: array.isGiven, terminal: terminal)
             let reply = try await submission.submit()
             if let notice = reply.notice { Output.error("client: \(notice)") }
+            if let start = StartTime.notice(for: spec, now: .now) {
+                Output.error("client: \(start)")
+            }
             guard let interrupts else { return Output.line(reply.task.id) }
             interrupts.attach(to: connection)
             guard !array.isGiven else {

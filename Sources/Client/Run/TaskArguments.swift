@@ -55,7 +55,7 @@ struct TaskArguments: ParsableArguments {
         try spec.set(\.gpus, from: gpus)
         try spec.set(\.resources, from: resources)
         try spec.set(\.priority, from: priority)
-        try spec.set(\.notBefore, from: notBefore)
+        try spec.set(\.notBefore, from: try StartTime.resolve(notBefore))
         if tty, let size = Terminal.sizeHere { spec.terminal = size }
     }
 

@@ -49,11 +49,12 @@ struct ClockReadings: Sendable {
         let times = readings.filter { isCutOff || now - $0.taken <= ClockReadings.lifetime }
             .map { $0.clock.time(at: now) }
         let size = 1 + max(panel.peers.count, times.count) + panel.absentVoterCount
-        let leads = times.map { own - $0 }
-            .filter { $0 > ClockReadings.tolerance || $0 < .zero - ClockReadings.tolerance }
-        if 1 + times.count - leads.count > size / 2 {
-            return .agreed(reached: min(own, (times + [own]).sorted(by: >)[size / 2]))
+        func isClose(_ time: WallTime) -> Bool {
+            max(own - time, time - own) <= ClockReadings.tolerance
         }
+        let agreeing = (times.filter(isClose) + [own]).sorted(by: >)
+        if agreeing.count > size / 2 { return .agreed(reached: min(own, agreeing[size / 2])) }
+        let leads = times.filter { !isClose($0) }.map { own - $0 }
         guard !leads.isEmpty else { return .unknown }
         return .differs(by: leads.sorted()[leads.count / 2], peerCount: leads.count)
     }

@@ -47,6 +47,15 @@ package struct ClockZone: Sendable {
             .map { WallTime(milliseconds: clockMilliseconds - $0 * 1_000) }.sorted()
     }
 
+    /// When clocks here next show a time of day; `nil` if daylight saving time skips that occurrence.
+    func next(timeOfDay milliseconds: Int64, after now: WallTime) -> WallTime? {
+        let day: Int64 = 86_400_000
+        let shown = now.milliseconds + offset(now.milliseconds / 1_000) * 1_000
+        let today = shown - shown % day + milliseconds
+        if let time = times(showing: today).first(where: { $0 > now }) { return time }
+        return today > shown ? nil : times(showing: today + day).first
+    }
+
     /// When a day begins here, also where daylight saving time skips or repeats midnight.
     func start(ofDayAt clockMilliseconds: Int64) -> WallTime {
         let before = offset(clockMilliseconds / 1_000 - 86_400)

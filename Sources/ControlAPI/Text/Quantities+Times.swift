@@ -21,7 +21,8 @@ extension Quantities {
         return WallTime(milliseconds: now.milliseconds - Int64(seconds * 1_000))
     }
 
-    private static func onlyTime(
+    /// The time that is meant, unless daylight saving time skips or repeats it.
+    static func onlyTime(
         of written: WrittenTime, _ text: String, in zone: ClockZone
     ) throws(InvalidInput) -> WallTime {
         let times = written.times(in: zone)

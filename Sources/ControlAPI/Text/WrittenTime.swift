@@ -28,6 +28,9 @@ struct WrittenTime {
         guard timeOfDay != nil, offset != nil || zone.isEmpty else { return nil }
     }
 
+    /// The one time that it means in every zone; `nil` unless it has a time of day and an offset.
+    var absolute: WallTime? { offset == nil ? nil : times(in: .utc).first }
+
     /// The times that it can mean, earliest first; `zone` counts only when no offset is written.
     func times(in zone: ClockZone) -> [WallTime] {
         guard let timeOfDay else { return [zone.start(ofDayAt: midnight)] }
@@ -48,7 +51,7 @@ struct WrittenTime {
     }
 
     /// `10:00`, `10:00:00` or `10:00:00.5`, in milliseconds.
-    private static func timeOfDay(_ clock: Substring) -> Int64? {
+    static func timeOfDay(_ clock: Substring) -> Int64? {
         let halves = clock.split(maxSplits: 1, omittingEmptySubsequences: false) {
             $0 == "." || $0 == ","
         }

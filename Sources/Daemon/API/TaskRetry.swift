@@ -30,6 +30,8 @@ struct TaskRetry: Sendable {
             try Self.checkEnd(of: task, incomplete: incomplete)
             spec.array?.indices = incomplete
         }
+        if task.hasRun { spec.notBefore = nil }
+        if let time = spec.notBefore { notices.append("kept the start time \(time)") }
         spec.dependencies = try Self.remainingDependencies(of: task)
         let dropped = task.spec.dependencies.count - spec.dependencies.count
         if dropped > 0 {
@@ -70,10 +72,9 @@ struct TaskRetry: Sendable {
     /// The dependencies that are still open, or that supply files.
     private static func remainingDependencies(of task: TaskStatus) throws(Refusal) -> [Dependency] {
         // A task starts only when all are met, which holds after its parents are collected too.
-        let hasRun = task.started != nil || task.attempts.contains { $0.started != nil }
         var remaining: [Dependency] = []
         for status in task.dependencies {
-            let (dependency, isMet) = (status.dependency, status.isMet || hasRun)
+            let (dependency, isMet) = (status.dependency, status.isMet || task.hasRun)
             if isMet, dependency.upload == nil { continue }
             guard let state = status.parentState else {
                 throw Refusal(
@@ -100,6 +101,10 @@ struct TaskRetry: Sendable {
         (stored.submitter, stored.account) = (spec.submitter, spec.account)
         return stored == spec
     }
+}
+
+extension TaskStatus {
+    fileprivate var hasRun: Bool { started != nil || attempts.contains { $0.started != nil } }
 }
 
 extension APIServer {

@@ -1,0 +1,31 @@
+import ControlAPI
+import Model
+
+/// The value of `--at`, as the user writes it and as the client confirms it.
+enum StartTime {
+    /// A time that passed more recently is not worth a warning.
+    private static let pastMin: Duration = .seconds(60)
+
+    /// Converts what the user wrote to the form that the API takes.
+    static func resolve(_ text: String?) throws -> String? {
+        try RunCommand.reading("--at", text) { (text) throws(InvalidInput) in
+            Quantities.text(try Quantities.startTime(text, now: .now, zone: .local))
+        }
+    }
+
+    /// Says how the time was understood, so that a wrong day or year is noticed.
+    static func notice(for spec: SpecView, now: WallTime) -> String? {
+        guard let time = WallTime(api: spec.notBefore) else { return nil }
+        let text = ClockZone.local.text(time)
+        if time > now { return "the task waits until \(text) (\(distance(to: time, now: now)))" }
+        guard now - time >= pastMin else { return nil }
+        return
+            "the start time \(text) was \(distance(to: time, now: now)), so the task does not wait"
+    }
+
+    /// How far away a time is: `in 3h05m` or `2d ago`.
+    static func distance(to time: WallTime, now: WallTime) -> String {
+        time > now
+            ? "in \(DurationText.precise(time - now))" : "\(DurationText.rough(now - time)) ago"
+    }
+}
