@@ -73,6 +73,7 @@ struct ScenarioOptions: ParsableArguments {
         scenario.safetyPhase = span.map { .seconds($0) } ?? .seconds(30) * scenario.absenceScale
         if profile != .local { scenario.livenessLimit = .seconds(900) }
         scenario.longTaskShare = longTaskShare
+        scenario.hasTimedWork = true
         scenario.signatures = signatures
         scenario.mutation = mutation
         scenario.hasGuard = !unguarded

@@ -10,6 +10,7 @@ enum Summary {
         }
         let incidents = report.counts.incidents.values.reduce(0, +)
         let chunks = report.counts.arrays[.chunkStarted] ?? 0
+        let runs = report.counts.time[.runStarted] ?? 0
         return "seed \(report.seed): \(states.joined(separator: ", ")); "
             + "\(report.counts.events) events in \(tenths(report.seconds)) s, "
             + "\(incidents) incidents, \(report.counts.lapses) lapsed leases, "
@@ -18,6 +19,7 @@ enum Summary {
             + "\(report.counts.files[.outputsConfirmed] ?? 0) checked outputs, "
             + "\(report.arrayCount) arrays, \(chunks) started chunks, "
             + "\(report.dependentCount) dependents, "
+            + "\(runs) scheduled runs, "
             + "trace \(String(report.traceHash, radix: 16))"
     }
 

@@ -29,6 +29,8 @@ struct Tally: Encodable {
     var files: [String: Int] = [:]
     /// How often each thing happened with arrays and dependencies.
     var arrays: [String: Int] = [:]
+    /// How often each thing happened with clocks, start times and schedules.
+    var time: [String: Int] = [:]
     var virtualSeconds = 0.0
     var wallSeconds = 0.0
     /// Time on processors, of all cores together.
@@ -68,6 +70,7 @@ struct Tally: Encodable {
         for (activity, count) in report.counts.arrays {
             arrays[activity.rawValue, default: 0] += count
         }
+        for (activity, count) in report.counts.time { time[activity.rawValue, default: 0] += count }
         if let violation = report.violation {
             failures.append(
                 Failure(seed: report.seed, message: violation.description, replay: replay))
@@ -83,6 +86,12 @@ struct Tally: Encodable {
             + FileActivity.allCases.map { "\(files[$0.rawValue] ?? 0) \($0.rawValue)" }
             .joined(separator: ", ") + "\narrays: "
             + ArrayActivity.allCases.map { "\(arrays[$0.rawValue] ?? 0) \($0.rawValue)" }
+            .joined(separator: ", ") + timeText
+    }
+
+    private var timeText: String {
+        "\ntime: "
+            + TimeActivity.allCases.map { "\(time[$0.rawValue] ?? 0) \($0.rawValue)" }
             .joined(separator: ", ")
     }
 

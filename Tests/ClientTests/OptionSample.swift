@@ -117,6 +117,23 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --image tools:latest --entrypoint ''
                 """#),
         OptionSample(
+            testDescription: "start time",
+            request: #"""
+                {"command":["true"],"not_before":"2027-01-31T22:00:00+01:00"}
+                """#,
+            wire: #"""
+                KAEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHRAaAsuHY7Wg=
+                """#,
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"grace_seconds":10,"memory":67108864,\#
+                "network":"none","not_before":"2027-01-31T21:00:00.000Z",\#
+                "on_partition":"rerun","pids":4096,"restart":"on-node-loss",\#
+                "unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --at 2027-01-31T21:00:00.000Z true
+                """#),
+        OptionSample(
             testDescription: "download patterns",
             request: #"""
                 {"command":["true"],"files":{"download":["out/*.csv"]}}

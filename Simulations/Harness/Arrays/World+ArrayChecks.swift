@@ -19,7 +19,7 @@ extension World {
     // MARK: Closes
 
     /// Whether the run needs to know what the lock has closed.
-    var readsCloses: Bool { arrays.share > 0 || faults.has(.recover) }
+    var readsCloses: Bool { arrays.share > 0 || faults.has(.recover) || timed.zone != nil }
 
     /// Reads the closes that a node is the first to apply, before it can act on them.
     func readCloses(from machine: Machine) {
@@ -41,6 +41,7 @@ extension World {
             }
         }
         for (close, chunk) in fresh {
+            checkTimedClose(close)
             guard let job = job(owning: close.task) else { continue }
             if let chunk {
                 checkClose(close, of: chunk, job)

@@ -19,7 +19,7 @@ extension World {
         _ request: RequestID, of spec: TaskSpec, as task: TaskID?, at machine: Machine
     ) {
         guard isBeyondOlderNodes(spec), let node = machine.node,
-            task.flatMap(node.task) == nil
+            task.flatMap({ id in node.ask { $0.spec(of: id) } }) == nil
         else { return }
         let older = node.nodes(at: machine.clock.local(at: now)).first { member in
             member.version == World.olderVersion && member.state != .left

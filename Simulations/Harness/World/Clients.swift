@@ -95,6 +95,7 @@ struct Clients {
         case submit(Int)
         case cancel(Int)
         case bulkCancel
+        case addSchedule(Int)
         case meddle
         case token(joiner: Int)
         case join

@@ -32,7 +32,7 @@ package enum FaultKind: String, Sendable, CaseIterable {
     case fulldisk
     /// Clocks run at different rates.
     case drift
-    /// Wall clocks disagree.
+    /// Wall clocks disagree; in a run with timed work they jump, too.
     case skew
     /// Monitors of containers die.
     case vanish

@@ -59,6 +59,8 @@ package struct Scenario: Sendable {
     package var hasLargeArray: Bool?
     /// Whether an array of a million members is submitted and canceled; `nil` draws it.
     package var hasHugeArray: Bool?
+    /// Whether there are schedules and start times; `FaultKind.skew` then also makes clocks jump.
+    package var hasTimedWork = false
     /// A rule that is broken on purpose.
     package var mutation: Mutation?
     /// Which signatures packets carry.

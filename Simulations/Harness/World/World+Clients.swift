@@ -19,6 +19,8 @@ extension World {
         case .submit(let spec, let task, _):
             noteSubmission(id, of: spec, as: task, at: machine)
             noteDependent(id, spec, as: task, at: machine)
+        case .schedule(.add(let spec, let task, _, _)):
+            noteSubmission(id, of: spec, as: task, at: machine)
         case .cancelMatching(let filter): noteBulkCancel(id, filter, at: machine)
         default: break
         }
@@ -120,6 +122,7 @@ extension World {
             refused(clients.jobs[number], refusal, by: machine, asked: entry.asked)
         case (.files(let asked), _): replied(to: asked, reply, by: machine, asked: entry.asked)
         case (.cancel(let number), .accepted): cancelAccepted(number, by: machine)
+        case (.addSchedule(let number), _): replied(toAdding: number, reply, by: machine)
         case (.bulkCancel, .canceled(let tasks)): canceledInBulk(request, tasks, by: machine)
         case (.cancel(let number), .refused(let refusal)):
             if refusal.code == .conflict { clients.jobs[number].isCancelSettled = true }

@@ -93,6 +93,7 @@ extension World {
 
     /// Whether a task needs something that the run's older nodes lack.
     func isBeyondOlderNodes(_ spec: TaskSpec) -> Bool {
+        if spec.notBefore != nil || spec.scheduleRole != nil { return isRollingUpgrade }
         if spec.array != nil || !spec.dependencies.isEmpty { return isRollingUpgrade }
         return spec.files != nil && files.isRollingUpgrade
     }

@@ -19,6 +19,7 @@ extension World {
             bringBack()
         }
         settle()
+        auditSchedules()
         auditFiles()
         auditArrays()
         checkAnswers()
@@ -44,6 +45,7 @@ extension World {
             machine.relieveDisk()
             machine.runtime.latency.slowShare = 0
         }
+        setClocksRight()
         let absent = absentees.sorted()
         endCopy(of: absentees)
         if isCopyAround, let impostor {

@@ -23,6 +23,7 @@ extension World {
             counts.denials += 1
             if isStudy { log.claimAnswered(machine.index, at: now) }
         case .taskChanged(let task):
+            noteRun(task, on: machine)
             if !isStudy { checkChange(of: task, on: machine) }
         case .leaseLapsed:
             counts.lapses += 1
@@ -33,6 +34,8 @@ extension World {
                 checker.fail(
                     "\(machine.name) reported a duplicate that does not exist: \(text)", at: now)
             }
+        case .notice(.warning, let text) where text.contains("its clock is"):
+            count(.clockWarning)
         case .memberChanged(let node, .evicted):
             shutOut(node)
             if machine === impostor, node == machine.key.id {

@@ -45,6 +45,8 @@ package final class World {
         case client(ClientStep)
         /// Something happens to machines in a study.
         case study(StudyStep)
+        /// Something happens to a schedule or a wall clock.
+        case time(TimeWorkload.Step)
     }
 
     /// What the run consists of.
@@ -67,6 +69,7 @@ package final class World {
     var clients: Clients
     var files: FileWorkload
     var arrays: ArrayWorkload
+    var timed: TimeWorkload
     /// The images that tasks may need.
     let library: ImageLibrary
     var namedImages: Set<Int> = []
@@ -121,6 +124,7 @@ package final class World {
         library = ImageLibrary(seed: scenario.seed)
         files = FileWorkload(seed: scenario.seed)
         arrays = ArrayWorkload(seed: scenario.seed)
+        timed = TimeWorkload(seed: scenario.seed)
         let logStoreWait = BlobTiming(profile: scenario.profile).logStoreWait
         outputChecker = OutputChecker(storeWait: logStoreWait / VirtualClock.rateMax)
         faults = Faults(
@@ -191,6 +195,7 @@ package final class World {
         case .relief(let relief): self.relieve(relief)
         case .client(let step): perform(step)
         case .study(let step): perform(step)
+        case .time(let step): perform(step)
         }
     }
 
@@ -290,7 +295,7 @@ package final class World {
             queue.insert(
                 .tell(machine.index, life: machine.life, .called(id, answer)), at: now + 1_000_000)
         case .loadTimeZone(let name):
-            let event = NodeEvent.timeZone(name, name == "UTC" ? .utc : nil)
+            let event = NodeEvent.timeZone(name, zoneRules(named: name))
             queue.insert(.tell(machine.index, life: machine.life, event), at: now + 1_000_000)
         case .keepKey:
             break  // Nobody renews a key in this world.

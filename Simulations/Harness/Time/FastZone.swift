@@ -1,0 +1,52 @@
+import Cron
+import Model
+
+/// A time zone whose clocks are put forward by a minute every few seconds.
+///
+/// Cron counts in minutes, and faults last half of one. In this zone a schedule has many runs in that
+/// time, while wall clocks keep their true rate. It also skips an hour once, and repeats minutes once.
+struct FastZone {
+    /// The name by which schedules refer to it.
+    static let name = "Simulation/Fast"
+    /// The offset before the first step; it leaves room for `stepsMax` of them.
+    private static let firstOffsetSeconds = -12 * 3_600
+    private static let stepsMax = 1_500
+
+    /// The time between two steps.
+    let period: Duration
+    /// The zone as nodes get it.
+    let rules: ZoneRules
+    /// From when on each offset holds, in order.
+    private let steps: [(at: WallTime, offsetSeconds: Int)]
+
+    /// Draws a zone that is fast for `span`, and has its daylight saving changes within `early`.
+    init(
+        from start: WallTime, span: Duration, early: Duration, periodMin: Duration,
+        using random: inout SeededGenerator
+    ) {
+        let period = max(periodMin + random.duration(upTo: periodMin), span / FastZone.stepsMax)
+        let earlyCount = Int(early / period) + 1
+        let (spring, fall) = (random.index(below: 2 * earlyCount), random.index(below: 2 * earlyCount))
+        var offset = FastZone.firstOffsetSeconds
+        steps = (0..<Int(span / period)).map { number in
+            offset += number == spring ? 3_600 : number == fall ? -120 : 60
+            return (start + period * number, offset)
+        }
+        self.period = period
+        rules = ZoneRules(
+            offsetSeconds: FastZone.firstOffsetSeconds,
+            transitions: steps.map { ZoneRules.Transition(at: $0.at, offsetSeconds: $0.offsetSeconds) })
+    }
+
+    /// The latest minute that local clocks have shown or jumped over; computed without `ZoneRules`.
+    func latestMinute(at time: WallTime) -> Int64 {
+        var offset = Int64(FastZone.firstOffsetSeconds) * 1_000
+        var shown = Int64.min
+        for step in steps {
+            guard step.at <= time else { break }
+            shown = max(shown, step.at.milliseconds - 1 + offset)
+            offset = Int64(step.offsetSeconds) * 1_000
+        }
+        return max(shown, time.milliseconds + offset) / 60_000
+    }
+}

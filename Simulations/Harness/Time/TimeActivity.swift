@@ -1,0 +1,29 @@
+/// What a run counts about clocks and schedules, to show that its checks had something to check.
+package enum TimeActivity: String, Sendable, CaseIterable {
+    /// A wall clock has jumped.
+    case clockJumped
+    /// A node has warned that its clock differs from the others.
+    case clockWarning
+    /// A task or chunk with a start time has started.
+    case delayedStart
+    /// The program of a scheduled run has started for the first time.
+    case runStarted
+    /// It has started again, as a new attempt.
+    case runRestarted
+    /// It has started beside an earlier run, which its schedule allows.
+    case runOverlapped
+    /// A run was lost with its node.
+    case runLost
+    /// A run that a client asked for has started.
+    case manualRunStarted
+    /// Runs were skipped because their schedule was paused.
+    case skippedPaused
+    /// Runs were skipped because an earlier one had not ended.
+    case skippedOverlap
+    /// Runs were skipped because a later one was due.
+    case skippedMissed
+    /// A run was skipped because its deadline had passed.
+    case skippedDeadline
+    /// A removed schedule has ended, and all its runs were accounted for.
+    case scheduleAudited
+}

@@ -1,0 +1,107 @@
+import Model
+
+/// Draws a run's schedules, start times and wrong clocks.
+///
+/// It has a sequence of its own, so a run without them is drawn as if they did not exist.
+struct TimeWorkload {
+    /// What happens next.
+    enum Step {
+        /// The client of a schedule looks at it, and asks for what it wants.
+        case tend(Int)
+        /// A machine's wall clock jumps.
+        case jump(Int)
+    }
+
+    /// Draws every choice about time.
+    var random: SeededGenerator
+    /// The schedules' zone; `nil` in a run without timed work.
+    var zone: FastZone?
+    var schedules: [ScheduleLedger] = []
+    /// The schedule of each run that some node has a record of, and the run's spec.
+    var runs: [TaskID: (schedule: Int, spec: TaskSpec)] = [:]
+    /// The machines whose clocks jump.
+    private(set) var wrongClocks: [Int] = []
+    /// Whether most clocks may be wrong, by up to `majorityError`.
+    private var isMajorityWrong = false
+
+    /// By how much a clock that counts as right is ahead at most.
+    static let rightSkewMax: Duration = .milliseconds(500)
+    private static let majorityError: Duration = .seconds(20)
+    /// Within the nodes' tolerance, just beyond it, an hour and a year.
+    private static let errorSeconds = [8, 15, 90, 3_600, 365 * 86_400]
+    private static let delayedShare = 0.08
+
+    init(seed: UInt64) {
+        random = SeededGenerator(seed: Digest.mix(Digest.mix(Digest.start, 3), seed))
+    }
+
+    /// How far from true time most clocks may be, apart from drift.
+    var errorOfMost: Duration {
+        guard !wrongClocks.isEmpty else { return .zero }
+        return isMajorityWrong ? TimeWorkload.majorityError : TimeWorkload.rightSkewMax
+    }
+
+    // MARK: Clocks
+
+    /// Chooses the machines with wrong clocks: a minority, or now and then all.
+    mutating func drawWrongClocks(among count: Int) {
+        isMajorityWrong = random.happens(0.15) || count < 3
+        let wrongCount = isMajorityWrong ? count : 1 + random.index(below: (count - 1) / 2)
+        wrongClocks = Array((0..<count).shuffled(using: &random).prefix(wrongCount))
+    }
+
+    /// The error of a right clock.
+    mutating func rightSkew() -> Duration { random.duration(upTo: TimeWorkload.rightSkewMax) }
+
+    /// The error of a wrong clock after its next jump.
+    ///
+    /// The clocks of a minority never agree on a wrong time. While other machines are down, they could
+    /// be most of those that a node can reach, and then nothing is promised.
+    mutating func wrongSkew(of machine: Int) -> Duration {
+        if isMajorityWrong { return TimeWorkload.majorityError * (random.index(below: 3) - 1) }
+        guard !random.happens(0.25) else { return rightSkew() }
+        let place = wrongClocks.firstIndex(of: machine) ?? 0
+        let seconds = pick(TimeWorkload.errorSeconds) + place * 200
+        return .seconds(random.happens(0.6) ? seconds : -seconds)
+    }
+
+    // MARK: Work
+
+    /// Gives some tasks a start time, a little before or after their submission.
+    mutating func delay(_ spec: inout TaskSpec, submitted: WallTime, scale: Double) {
+        guard zone != nil, random.happens(TimeWorkload.delayedShare) else { return }
+        spec.notBefore = submitted + (random.duration(upTo: .seconds(15) * scale) - .seconds(3))
+    }
+
+    /// Draws a schedule, and when its client does what between `start` and `span` later.
+    mutating func drawSchedule(_ zone: FastZone, from start: Int64, span: Duration) -> ScheduleLedger {
+        let interval = pick([1, 1, 1, 2, 3, 6] as [Int64])
+        var spec = TaskSpec(
+            command: ["sleep", "\(pick([0.1, 0.6, 2.5]) * random.fraction() * zone.period.seconds)"]
+                + (random.happens(0.15) ? ["3"] : []))
+        spec.name = "schedule-\(schedules.count)"
+        spec.resources = Resources(cpuMillis: 50, memoryBytes: 16 << 20)
+        if random.happens(0.3) { spec.restart = .never }
+        spec.schedule = ScheduleSpec(
+            cron: "*/\(interval) * * * *", zone: FastZone.name, overlap: pick([.forbid, .allow]),
+            deadline: interval == 6 ? .seconds(10) : nil)
+        var ledger = ScheduleLedger(id: drawID(at: start), spec: spec, interval: interval)
+        func time(_ share: Double) -> Int64 { start + (span * share).nanoseconds }
+        ledger.addAt = time(0.2 * random.fraction())
+        if random.happens(0.4) {
+            let begin = 0.2 + 0.4 * random.fraction()
+            ledger.pause = time(begin)..<time(begin + 0.4 * random.fraction())
+        }
+        if random.happens(0.4) { ledger.runNowAt = time(0.2 + 0.8 * random.fraction()) }
+        if random.happens(0.3) { ledger.removeAt = time(0.4 + 0.6 * random.fraction()) }
+        return ledger
+    }
+
+    mutating func drawID(at time: Int64) -> TaskID {
+        TaskID(at: VirtualClock().wall(at: time), using: &random)
+    }
+
+    private mutating func pick<Value>(_ values: [Value]) -> Value {
+        values[random.index(below: values.count)]
+    }
+}

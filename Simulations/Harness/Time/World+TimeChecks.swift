@@ -1,0 +1,196 @@
+import Cluster
+import Lock
+import Model
+
+/// The promises about time, judged by true time, containers and the lock's closes.
+extension World {
+    /// How far from true time a node may act: the error of most clocks, and what drift adds.
+    private var slack: Duration {
+        timed.errorOfMost + .milliseconds(faults.has(.drift) ? 1_000 : 5) * scenario.absenceScale
+    }
+
+    /// The latest minute that is due, this long after a virtual time.
+    private func latestMinute(at time: Int64, plus margin: Duration) -> Int64 {
+        timed.zone?.latestMinute(at: VirtualClock().wall(at: time) + margin) ?? 0
+    }
+
+    private func name(_ due: Int64, of schedule: ScheduleLedger) -> String {
+        "the run of schedule \(schedule.id) at minute \(due)"
+    }
+
+    // MARK: Records
+
+    /// Notes a run when the first node has a record of it.
+    func noteRun(_ task: TaskID, on machine: Machine) {
+        guard timed.zone != nil, timed.runs[task] == nil, job(owning: task) == nil,
+            let spec = machine.node?.ask({ $0.spec(of: task) }),
+            let number = timed.schedules.firstIndex(where: { $0.id == spec.owningSchedule })
+        else { return }
+        timed.runs[task] = (number, spec)
+        guard let due = spec.dueMinute else { return }
+        let schedule = timed.schedules[number]
+        var problem = timed.schedules[number].identify(task, due: due)
+        if due <= latestMinute(at: schedule.addAt, plus: .zero - slack - World.agreedLagMax) {
+            problem = "was due before the schedule was added"
+        }
+        if let problem { checker.fail("\(name(due, of: schedule)) \(problem)", at: now) }
+    }
+
+    /// How far a node's agreed time may be behind most clocks: its own may be, by the tolerance.
+    private static let agreedLagMax: Duration = .seconds(13)
+
+    // MARK: Containers
+
+    /// Nothing starts before its time, and a run starts only as its schedule allows.
+    func checkTime(of id: ContainerID, on machine: Machine) {
+        guard timed.zone != nil else { return }
+        if let time = job(owning: id.task)?.spec.notBefore {
+            count(.delayedStart)
+            guard trueTime + slack < time else { return }
+            return checker.fail(
+                "\(machine.name) started \(id) \(time - trueTime) before its start time", at: now)
+        }
+        if timed.schedules.contains(where: { $0.id == id.task }) {
+            checker.fail("\(machine.name) started the schedule \(id.task) itself", at: now)
+        }
+        guard let (number, spec) = timed.runs[id.task] else { return }
+        guard let due = spec.dueMinute else { return count(.manualRunStarted) }
+        let isFirst = timed.schedules[number].didStart(due, at: now)
+        count(isFirst ? .runStarted : .runRestarted)
+        let schedule = timed.schedules[number]
+        let isOverlapping = schedule.tasks.contains { $0.key != due && checker.isLive($0.value) }
+        if isOverlapping { count(.runOverlapped) }
+        let problem: String? =
+            if schedule.isSkipped(due) {
+                "although it is recorded as skipped"
+            } else if due > latestMinute(at: now, plus: slack) {
+                "before it was due"
+            } else if isOverlapping, schedule.spec.schedule?.overlap == .forbid {
+                "while another run of the schedule was running"
+            } else if isPausedEverywhere(schedule, whenDue: due) {
+                "although every node knew of the pause"
+            } else if isFirst, isPastDeadline(due, of: schedule) {
+                "after its deadline"
+            } else {
+                nil
+            }
+        guard let problem else { return }
+        checker.fail("\(machine.name) started \(name(due, of: schedule)) \(problem)", at: now)
+    }
+
+    /// Whether a run became due in a pause that every node has known of without a break.
+    private func isPausedEverywhere(_ schedule: ScheduleLedger, whenDue due: Int64) -> Bool {
+        guard let since = schedule.pausedEverywhere, let pause = schedule.pause, impostor == nil,
+            machines.allSatisfy({ $0.startedAt < pause.lowerBound })
+        else { return false }
+        let surelyPaused = latestMinute(at: pause.upperBound, plus: .zero - slack - World.agreedLagMax)
+        return due > latestMinute(at: since, plus: slack)
+            && (pause.contains(now) || due <= surelyPaused)
+    }
+
+    /// The deadline limits the claim, and faults can delay the start that follows by any time.
+    private func isPastDeadline(_ due: Int64, of schedule: ScheduleLedger) -> Bool {
+        guard faults.kinds.isEmpty, let deadline = schedule.spec.schedule?.deadline else {
+            return false
+        }
+        return due <= latestMinute(at: now, plus: .seconds(-1) - deadline)
+    }
+
+    // MARK: Closes
+
+    /// A run's close is true: it has ended as its program did, or was skipped for a real cause.
+    func checkTimedClose(_ close: CommittedClose) {
+        let outcome = close.outcome
+        if let schedule = timed.schedules.first(where: { $0.id == close.task }) {
+            historyChecker.ended(close.task, at: now)
+            guard schedule.removeAt ?? .max > now else { return }
+            return checker.fail("schedule \(schedule.id) ended, but nobody removed it", at: now)
+        }
+        guard let (number, spec) = timed.runs[close.task] else { return }
+        historyChecker.ended(close.task, at: now)
+        if let skip = RunSkip(outcome), let due = spec.dueMinute {
+            return checkSkip(skip, from: due, of: number)
+        }
+        if let due = spec.dueMinute { timed.schedules[number].didEnd(due) }
+        guard outcome.kind != .lost else {
+            count(.runLost)
+            return checker.closed(close.task, as: .lost)
+        }
+        let status = TaskStatus(
+            id: close.task, state: outcome.kind.shownState, spec: spec, exit: outcome.exit,
+            attempt: 0, isCancelRequested: false, isUnconfirmed: false, submitted: trueTime,
+            reason: outcome.reason)
+        checker.saw(status, wasCancelWished: false, by: "the lock", at: now)
+    }
+
+    private func checkSkip(_ skip: RunSkip, from due: Int64, of number: Int) {
+        let schedule = timed.schedules[number]
+        let dues = schedule.dues(coveredBy: skip, from: due)
+        let latest = latestMinute(at: now, plus: slack)
+        let isTrue: Bool
+        switch skip.cause {
+        case .removed: isTrue = schedule.removeAt ?? .max <= now
+        case .paused:
+            count(.skippedPaused)
+            isTrue = schedule.pause?.lowerBound ?? .max <= now
+        case .overlap:
+            count(.skippedOverlap)
+            isTrue = schedule.spec.schedule?.overlap == .forbid
+        case .missed:
+            count(.skippedMissed)
+            isTrue = dues.upperBound + schedule.interval <= latest
+        case .deadline:
+            count(.skippedDeadline)
+            let deadline = schedule.spec.schedule?.deadline
+            isTrue = deadline.map { due <= latestMinute(at: now, plus: slack - $0) } ?? false
+        }
+        let subject = "the lock skipped \(skip.count) from \(name(due, of: schedule)) (\(skip.cause))"
+        if let started = timed.schedules[number].didSkip(dues) {
+            checker.fail("\(subject), but the run at minute \(started) has started", at: now)
+        } else if skip.cause != .removed, dues.upperBound > latest {
+            checker.fail("\(subject) before it was due", at: now)
+        } else if !isTrue {
+            checker.fail("\(subject), but that cause is false", at: now)
+        }
+    }
+
+    // MARK: After the faults
+
+    /// A schedule that has not fired and ended, or a run that has not ended, in words.
+    func unsettledSchedule(among present: [Machine]) -> String? {
+        for schedule in timed.schedules where arrayChecker.close(of: schedule.id) == nil {
+            // Its disks may be away or lost, and older members that are away keep it from being added.
+            let isExcused = !absentees.isEmpty || schedule.acknowledged != nil && hasLost(schedule)
+            if isExcused, present.allSatisfy({ status(of: schedule, on: $0) == nil }) { continue }
+            let state = schedule.removeAt ?? .max <= now ? "was removed, but has not ended" : "does not fire"
+            let obstacles = present.compactMap { status(of: schedule, on: $0)?.obstacle }
+            return "schedule \(schedule.id) \(state)\(obstacles.first.map { ": \($0)" } ?? "")"
+        }
+        let open = timed.runs.keys.filter { run in
+            present.contains { $0.node?.ask { $0.spec(of: run) != nil && !$0.hasEnded(run) } == true }
+        }
+        return open.min().map { "run \($0) has not ended" }
+    }
+
+    private func hasLost(_ schedule: ScheduleLedger) -> Bool {
+        lastLoss > schedule.addAt || impostor != nil
+    }
+
+    /// Every run since a schedule was acknowledged has ended or is skipped, and so are all future ones.
+    func auditSchedules() {
+        for schedule in timed.schedules where arrayChecker.close(of: schedule.id) != nil {
+            let first = latestMinute(at: schedule.acknowledged ?? now, plus: slack)
+            let last = latestMinute(at: now, plus: slack) + schedule.interval
+            count(.scheduleAudited)
+            guard let due = schedule.firstUnaccounted(after: first, through: last) else { continue }
+            checker.fail("\(name(due, of: schedule)) has neither run nor been skipped", at: now)
+        }
+    }
+}
+
+extension TaskSpec {
+    /// The minute at which this scheduled run is due.
+    fileprivate var dueMinute: Int64? {
+        if case .run(_, _, let due) = scheduleRole { due.value } else { nil }
+    }
+}
