@@ -26,7 +26,9 @@ struct FastZone {
     ) {
         let period = max(periodMin + random.duration(upTo: periodMin), span / FastZone.stepsMax)
         let earlyCount = Int(early / period) + 1
-        let (spring, fall) = (random.index(below: 2 * earlyCount), random.index(below: 2 * earlyCount))
+        let (spring, fall) = (
+            random.index(below: 2 * earlyCount), random.index(below: 2 * earlyCount)
+        )
         var offset = FastZone.firstOffsetSeconds
         steps = (0..<Int(span / period)).map { number in
             offset += number == spring ? 3_600 : number == fall ? -120 : 60
@@ -35,7 +37,9 @@ struct FastZone {
         self.period = period
         rules = ZoneRules(
             offsetSeconds: FastZone.firstOffsetSeconds,
-            transitions: steps.map { ZoneRules.Transition(at: $0.at, offsetSeconds: $0.offsetSeconds) })
+            transitions: steps.map {
+                ZoneRules.Transition(at: $0.at, offsetSeconds: $0.offsetSeconds)
+            })
     }
 
     /// The latest minute that local clocks have shown or jumped over; computed without `ZoneRules`.

@@ -45,7 +45,8 @@ package struct ScheduleSoak {
     ///
     /// - Throws: When a run does not start exactly once and complete, or a size is clearly larger in
     ///   the second half than in the first. Steady growth would double it.
-    package mutating func check(runCount total: Int, report: (Int, Sizes) -> Void) throws(Violation) {
+    package mutating func check(runCount total: Int, report: (Int, Sizes) -> Void) throws(Violation)
+    {
         var parts: [Sizes] = []
         for _ in 0..<10 {
             var largest = sizes.map { (name: $0.name, size: 0) }
@@ -57,8 +58,11 @@ package struct ScheduleSoak {
             report(runCount, largest)
         }
         for (index, (name, _)) in parts[0].enumerated() {
-            let (first, second) = (parts[..<5].map { $0[index].size }, parts[5...].map { $0[index].size })
-            guard let before = first.max(), let after = second.max(), after > before + before / 4 + 2
+            let (first, second) = (
+                parts[..<5].map { $0[index].size }, parts[5...].map { $0[index].size }
+            )
+            guard let before = first.max(), let after = second.max(),
+                after > before + before / 4 + 2
             else { continue }
             throw Violation(message: "\(name) grew from \(before) to \(after)", time: world.now)
         }
@@ -88,7 +92,10 @@ package struct ScheduleSoak {
             ("table bytes", largest { $1.tableBytes().count }),
             ("lock bytes", largest { $1.lockState.bytes.count }),
             ("collected intervals", largest { $1.lockReplica.collectedIntervalCount }),
-            ("disk bytes", largest { machine, _ in ScheduleSoak.sizeBytes(of: machine.disk.image) }),
+            (
+                "disk bytes",
+                largest { machine, _ in ScheduleSoak.sizeBytes(of: machine.disk.image) }
+            ),
             ("logs", largest { machine, _ in machine.logs.count + machine.logCopies.count }),
             ("values in memory", largest { $1.ask { ScheduleSoak.valueCount(in: $0) } }),
         ]
@@ -102,7 +109,8 @@ package struct ScheduleSoak {
             world.run(until: world.now + 20_000_000)
         }
         runCount += 1
-        if world.counts.starts != runCount || world.machines[0].node?.task(run)?.state != .complete {
+        if world.counts.starts != runCount || world.machines[0].node?.task(run)?.state != .complete
+        {
             world.checker.fail("run \(runCount) did not start once and complete", at: world.now)
         }
         if let violation = world.checker.violation { throw violation }

@@ -74,10 +74,14 @@ struct TimeWorkload {
     }
 
     /// Draws a schedule, and when its client does what between `start` and `span` later.
-    mutating func drawSchedule(_ zone: FastZone, from start: Int64, span: Duration) -> ScheduleLedger {
+    mutating func drawSchedule(_ zone: FastZone, from start: Int64, span: Duration)
+        -> ScheduleLedger
+    {
         let interval = pick([1, 1, 1, 2, 3, 6] as [Int64])
         var spec = TaskSpec(
-            command: ["sleep", "\(pick([0.1, 0.6, 2.5]) * random.fraction() * zone.period.seconds)"]
+            command: [
+                "sleep", "\(pick([0.1, 0.6, 2.5]) * random.fraction() * zone.period.seconds)",
+            ]
                 + (random.happens(0.15) ? ["3"] : []))
         spec.name = "schedule-\(schedules.count)"
         spec.resources = Resources(cpuMillis: 50, memoryBytes: 16 << 20)

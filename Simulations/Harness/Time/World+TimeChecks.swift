@@ -83,7 +83,8 @@ extension World {
         guard let since = schedule.pausedEverywhere, let pause = schedule.pause, impostor == nil,
             machines.allSatisfy({ $0.startedAt < pause.lowerBound })
         else { return false }
-        let surelyPaused = latestMinute(at: pause.upperBound, plus: .zero - slack - World.agreedLagMax)
+        let surelyPaused = latestMinute(
+            at: pause.upperBound, plus: .zero - slack - World.agreedLagMax)
         return due > latestMinute(at: since, plus: slack)
             && (pause.contains(now) || due <= surelyPaused)
     }
@@ -144,7 +145,8 @@ extension World {
             let deadline = schedule.spec.schedule?.deadline
             isTrue = deadline.map { due <= latestMinute(at: now, plus: slack - $0) } ?? false
         }
-        let subject = "the lock skipped \(skip.count) from \(name(due, of: schedule)) (\(skip.cause))"
+        let subject =
+            "the lock skipped \(skip.count) from \(name(due, of: schedule)) (\(skip.cause))"
         if let started = timed.schedules[number].didSkip(dues) {
             checker.fail("\(subject), but the run at minute \(started) has started", at: now)
         } else if skip.cause != .removed, dues.upperBound > latest {
@@ -162,12 +164,16 @@ extension World {
             // Its disks may be away or lost, and older members that are away keep it from being added.
             let isExcused = !absentees.isEmpty || schedule.acknowledged != nil && hasLost(schedule)
             if isExcused, present.allSatisfy({ status(of: schedule, on: $0) == nil }) { continue }
-            let state = schedule.removeAt ?? .max <= now ? "was removed, but has not ended" : "does not fire"
+            let state =
+                schedule.removeAt ?? .max <= now
+                ? "was removed, but has not ended" : "does not fire"
             let obstacles = present.compactMap { status(of: schedule, on: $0)?.obstacle }
             return "schedule \(schedule.id) \(state)\(obstacles.first.map { ": \($0)" } ?? "")"
         }
         let open = timed.runs.keys.filter { run in
-            present.contains { $0.node?.ask { $0.spec(of: run) != nil && !$0.hasEnded(run) } == true }
+            present.contains {
+                $0.node?.ask { $0.spec(of: run) != nil && !$0.hasEnded(run) } == true
+            }
         }
         return open.min().map { "run \($0) has not ended" }
     }

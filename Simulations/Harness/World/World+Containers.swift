@@ -90,7 +90,8 @@ extension World {
         checkParents(of: id, on: machine)
         guard !isGivenUp(id, on: machine) else { return }
         let owner = arrayChecker.chunk(of: id.task)?.array ?? id.task
-        let attemptsMax = timed.runs[owner]?.spec.restart == .never ? 1 : clients.attemptsMax(of: owner)
+        let attemptsMax =
+            timed.runs[owner]?.spec.restart == .never ? 1 : clients.attemptsMax(of: owner)
         checker.started(id, on: machine.name, at: now, attemptsMax: attemptsMax)
         checkTime(of: id, on: machine)
         checkChunkStart(id, on: machine)

@@ -156,7 +156,8 @@ extension World {
         let id = TaskID(at: VirtualClock().wall(at: due), using: &clients.random)
         var job = Job(id: id, spec: drawSpec())
         arrays.label(&job.spec)
-        timed.delay(&job.spec, submitted: VirtualClock().wall(at: due), scale: scenario.absenceScale)
+        timed.delay(
+            &job.spec, submitted: VirtualClock().wall(at: due), scale: scenario.absenceScale)
         switch clients.random.index(below: 6) {
         case 0: job.ack = .copies(1)
         case 1: job.ack = .copies(3)
