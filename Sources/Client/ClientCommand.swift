@@ -31,7 +31,7 @@ struct ClientCommand: AsyncParsableCommand {
             LogsCommand.self, CopyCommand.self, EventsCommand.self, CancelCommand.self,
             WaitCommand.self, RetryCommand.self,
             WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
-            ExecCommand.self,
+            ExecCommand.self, ScheduleCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,
         ])
 
@@ -46,6 +46,9 @@ struct ClientCommand: AsyncParsableCommand {
         do {
             try checkArguments()
             var command = try parseAsRoot(words)
+            if let add = command as? ScheduleAddCommand {
+                command = try add.takingName(from: words)
+            }
             if var asynchronous = command as? any AsyncParsableCommand {
                 try await asynchronous.run()
             } else {
@@ -90,10 +93,11 @@ extension ClientCommand {
         let count = first.hasPrefix("--node=") ? 1 : ["-N", "--node"].contains(first) ? 2 : 0
         guard count > 0, words.count > count else { return words }
         let rest = words.dropFirst(count)
-        // `nodes` and `image` have commands of their own, which the option must follow too.
+        // `nodes`, `image` and `schedule` have commands of their own, which the option must follow too.
         let isNested =
             rest.first == "nodes" && ["forget", "evict"].contains(rest.dropFirst().first)
-            || rest.first == "image" && rest.dropFirst().first?.hasPrefix("-") == false
+            || ["image", "schedule"].contains(rest.first)
+                && rest.dropFirst().first?.hasPrefix("-") == false
         let names = isNested ? 2 : 1
         return Array(rest.prefix(names)) + words.prefix(count) + rest.dropFirst(names)
     }

@@ -52,6 +52,12 @@ package enum APIPaths {
     package static func chunkLogs(_ array: String, chunks: String) -> String {
         "\(self.chunks(array))/\(chunks)/logs"
     }
+    /// Schedules: `GET` lists, `POST` adds.
+    package static let schedules = "/v1/schedules"
+    /// One schedule, by name or ID: `GET` shows it, `DELETE` removes it.
+    package static func schedule(_ name: String) -> String { "\(schedules)/\(name)" }
+    /// `GET ?cron=&time_zone=`: checks an expression, and lists its next times.
+    package static let cron = "/v1/cron"
     /// One call: `POST` to `/input` and `/resize` below it.
     package static func call(_ id: String) -> String { "/v1/calls/\(id)" }
     /// The media type of log frames, one JSON object a line.

@@ -2,7 +2,7 @@ import Model
 
 extension TaskFilter {
     /// Whether a task can have this name: letters, digits, `_`, `.` and `-`, the first a letter or digit.
-    static func isName(_ text: String) -> Bool {
+    package static func isName(_ text: String) -> Bool {
         func isPlain(_ byte: UInt8) -> Bool {
             (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte)
                 || (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 32)

@@ -107,11 +107,15 @@ package struct CronExpression: Hashable, Sendable {
             throw CronError("\(cause); use \(nicknames.map(\.key).joined(separator: ", "))")
         }
         guard fields.count == 5 else {
+            let advice =
+                switch fields.count {
+                case 1: "; in a shell, quote the whole expression"
+                case 6, 7: "; leave out the seconds and the year of a Quartz expression"
+                default: ""
+                }
             throw CronError(
                 "expected 5 fields (minute, hour, day of month, month, day of week) or a nickname "
-                    + "such as @daily, but found \(fields.count)"
-                    + ((6...7).contains(fields.count)
-                        ? "; leave out the seconds and the year of a Quartz expression" : ""))
+                    + "such as @daily, but found \(fields.count)\(advice)")
         }
         return fields
     }

@@ -99,7 +99,9 @@ import Testing
         #expect(try keys(SubmitRequest(id: "i", spec: spec, ack: "1")) == schema("Submit"))
     }
 
-    @Test func `every field of arrays, dependencies, retry and bulk cancel is described`() throws {
+    @Test func `every field of arrays, dependencies, schedules, retry and cancel is described`()
+        throws
+    {
         let progress = ArrayProgressView(
             members: 1, chunks: 1, counts: [:], failedIndices: "1", stopReason: "r")
         var chunk = ChunkView(number: 0, indices: "1", state: "failed")
@@ -107,7 +109,19 @@ import Testing
         (chunk.node, chunk.outputs) = ("n", OutputsView())
         let task = TaskView(id: "i", state: "queued", command: ["a"], submitted: "t")
         let tree = TreeView(digest: nil, sizeBytes: 1, entries: 1)
+        var add = AddScheduleRequest(cron: "c", spec: SpecView(command: []))
+        (add.id, add.timeZone, add.overlap, add.deadlineSeconds, add.ack) = (
+            "i", "z", "allow", 10, "1"
+        )
+        let run = ScheduleRunView(due: "t", manual: true, state: "s", skipped: 1, task: task)
+        var schedule = ScheduleView(
+            id: try #require(TaskID("019a0000-0000-7000-8000-000000000001")), try add.schedule(),
+            of: TaskSpec(command: []), submitted: WallTime(milliseconds: 0))
+        (schedule.submitter, schedule.nextRun, schedule.waitsFor) = ("u", "t", "w")
+        (schedule.lastRun, schedule.spec) = (run, add.spec)
         let samples: [String: any Encodable] = [
+            "AddSchedule": add, "Schedule": schedule, "ScheduleRun": run,
+            "ScheduleAdded": AddScheduleReply(schedule: schedule, copies: 1, notice: "n"),
             "ArraySpec": ArrayView(
                 indices: "1", entries: tree, chunk: 1, maxParallel: 1, maxFailures: 1),
             "ArrayProgress": progress, "Chunk": chunk,

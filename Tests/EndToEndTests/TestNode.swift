@@ -13,6 +13,8 @@ actor TestNode {
     private let entrance: [String]
     /// Who runs the daemon when it is not root; stands before all commands of the node.
     nonisolated let user: TestUser?
+    /// `KEY=VALUE` for the daemon's environment.
+    private var variables: [String] = []
     private var process: (id: pid_t, run: Task<Int32, any Error>)?
 
     init(
@@ -27,13 +29,19 @@ actor TestNode {
         self.user = user
     }
 
+    /// Sets an environment variable for the daemons that are started from now on.
+    func set(_ key: String, to value: String) { variables.append("\(key)=\(value)") }
+
     /// Starts the daemon, and waits for its `ready` line.
     ///
     /// - Parameter command: `start`, or `join SEED --token …`.
     /// - Throws: `NeverHappened` when the daemon ends before it is ready.
     func start(_ command: [String]) async throws {
+        let wrappers =
+            entrance + (user?.entrance ?? [])
+            + (variables.isEmpty ? [] : ["/usr/bin/env"] + variables)
         let arguments =
-            entrance + (user?.entrance ?? []) + [Program.path("daemon").string] + command + [
+            wrappers + [Program.path("daemon").string] + command + [
                 "--name", name, "--data-dir", dataDirectory.path, "--bind", address,
                 "--profile", "local", "--cpus", "2", "--memory", "2G",
                 // A closed port: no test may reach for a public registry.

@@ -42,7 +42,7 @@ struct StatusPage {
 
     private var runLine: String? { task.spec.map { RunLine($0, member: task.member).text } }
 
-    private static func lines(of fields: [Field]) -> [String] {
+    static func lines(of fields: [Field]) -> [String] {
         fields.compactMap { label, value in
             guard let value, !value.isEmpty else { return nil }
             return "\(label):".padding(toLength: labelWidth, withPad: " ", startingAt: 0) + value

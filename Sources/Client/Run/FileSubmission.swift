@@ -66,6 +66,12 @@ struct FileSubmission {
         }
     }
 
+    /// The spec with its uploads, for a schedule: nobody would see its runs fail for lack of the program.
+    func uploadedSpec() throws -> SpecView {
+        guard let omission else { return request.spec }
+        throw ClientFailure("cannot upload \(plan.command[0]): \(omission)", code: 125)
+    }
+
     /// Submits the task.
     mutating func submit() async throws -> SubmitReply {
         do {

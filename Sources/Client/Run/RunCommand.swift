@@ -44,9 +44,7 @@ struct RunCommand: AsyncParsableCommand {
     @OptionGroup var common: CommonOptions
     @Flag(name: [.customShort("d"), .long], help: "Print the task ID and exit without waiting.")
     var detach = false
-    @Option(
-        help: ArgumentHelp(
-            "When to pull --image from its registry (default: missing).", valueName: "policy"))
+    @Option(help: .pull)
     var pull: PullPolicy?
     @Option(help: .ack)
     var ack: String?
@@ -98,7 +96,7 @@ struct RunCommand: AsyncParsableCommand {
     }
 
     /// Finds the parents, reads the entries, pulls the image and uploads the files.
-    private func prepare(_ given: SpecView, _ connection: Connection) async throws
+    func prepare(_ given: SpecView, _ connection: Connection) async throws
         -> (id: String, submission: FileSubmission)
     {
         var spec = given
@@ -210,5 +208,12 @@ struct RunCommand: AsyncParsableCommand {
         return arrayFlags[field]
             ?? TaskOption.all.first { $0.key == field }?.flag.map { "--\($0.name)" }
             ?? "the \(field)"
+    }
+}
+
+extension ArgumentHelp {
+    static var pull: ArgumentHelp {
+        ArgumentHelp(
+            "When to pull --image from its registry (default: missing).", valueName: "policy")
     }
 }

@@ -6,7 +6,8 @@ struct Submission {
     let connection: Connection
     private let path: String
     private let request: any Encodable & Sendable
-    private let id: String?
+    /// What is submitted, and the command that shows what has become of it.
+    private let subject: (noun: String, look: String)
     /// The command's exit code for its own errors.
     private let errorCode: Int32
     /// How long an answer may stay away once one was missed: a daemon that is started anew is back
@@ -18,40 +19,58 @@ struct Submission {
         connection: Connection, request: SubmitRequest, absenceMax: Duration = Attachment.absenceMax
     ) {
         (self.connection, self.request, self.absenceMax) = (connection, request, absenceMax)
-        (path, id, errorCode) = (APIPaths.tasks, request.id, 125)
+        (path, subject, errorCode) = (APIPaths.tasks, Self.task(request.id), 125)
     }
 
     /// Prepares the submission of what another task did not complete.
     init(connection: Connection, retry: RetryRequest, of task: String) {
         (self.connection, request) = (connection, retry)
-        (path, id, errorCode) = ("\(APIPaths.task(task))/retry", retry.id, 1)
+        (path, subject, errorCode) = ("\(APIPaths.task(task))/retry", Self.task(retry.id), 1)
+    }
+
+    /// Prepares the submission of a new schedule.
+    init(connection: Connection, schedule: AddScheduleRequest) {
+        (self.connection, request) = (connection, schedule)
+        (path, subject, errorCode) = (APIPaths.schedules, ("schedule", "client schedule list"), 1)
+    }
+
+    /// Prepares the submission of an extra run of a schedule.
+    init(connection: Connection, run: RetryRequest, of schedule: ScheduleView) {
+        (self.connection, request) = (connection, run)
+        (path, subject, errorCode) = (
+            "\(APIPaths.schedule(schedule.id))/runs", Self.task(run.id), 1
+        )
     }
 
     /// Submits, over restarts of the node.
     ///
     /// - Throws: What the node, or the way to it, has against the task. Where the cluster may have it
     ///   all the same, the message says how to find out: whoever submits it anew has it run twice.
-    func submit() async throws -> SubmitReply {
+    func submit<Reply: Decodable>(expecting _: Reply.Type = SubmitReply.self) async throws -> Reply
+    {
         // When an answer was missed for the first time: since then the task may be taken in.
         var missed: ContinuousClock.Instant?
         do {
             return try await reporting(code: errorCode) { try await submit(&missed) }
         } catch let failure as ClientFailure where missed != nil {
             throw ClientFailure(
-                "\(failure.message). The task may have been accepted; check with: \(look)",
+                "\(failure.message). The \(subject.noun) may have been accepted; check with: "
+                    + subject.look,
                 code: failure.code)
         }
     }
 
-    /// With what people find out what has become of the task.
-    private var look: String { id.map { "client status \($0)" } ?? "client list" }
+    private static func task(_ id: String?) -> (noun: String, look: String) {
+        ("task", id.map { "client status \($0)" } ?? "client list")
+    }
 
-    private func submit(_ missed: inout ContinuousClock.Instant?) async throws -> SubmitReply {
+    private func submit<Reply: Decodable>(_ missed: inout ContinuousClock.Instant?) async throws
+        -> Reply
+    {
         var isTold = false
         while true {
             do {
-                return try await connection.ask(
-                    .POST, path, request, as: SubmitReply.self)
+                return try await connection.ask(.POST, path, request, as: Reply.self)
             } catch let error where Connection.isAway(error) {
                 // Where nobody has listened so far, nobody has the task.
                 if missed == nil, (error as? Unreachable)?.isRefused == true { throw error }
@@ -63,7 +82,7 @@ struct Submission {
                     isTold = true
                     Output.error(
                         "client: the node at \(connection.name) has not confirmed the submission; "
-                            + "retrying; check with: \(look)")
+                            + "retrying; check with: \(subject.look)")
                 }
             }
             try await Task.sleep(for: .milliseconds(200))

@@ -22,6 +22,12 @@ extension APIServer {
     ) async throws -> Response {
         let spec = try await authorized(requested)
         let reply = try await ask(.submit(spec, id: id, ack: try ackLevel(ack)))
+        return try await confirm(reply, ack: ack, notices: notices)
+    }
+
+    /// Answers with the task that the node has taken in.
+    func confirm(_ reply: NodeReply, ack: String?, notices: [String] = []) async throws -> Response
+    {
         guard case .submitted(let task, let copies) = reply,
             let status = try await driver.read({ $0.task(task) })
         else { throw Refusal(.unavailable, "the submission was not confirmed; try again") }
@@ -61,7 +67,7 @@ extension APIServer {
     }
 
     /// What a user should know about a submission that was taken in under poor circumstances.
-    private func notices(on task: TaskID, copies: Int, asked: String?) async throws -> [String] {
+    func notices(on task: TaskID, copies: Int, asked: String?) async throws -> [String] {
         try await driver.read { node in
             let members = node.nodes(at: NodeDriver.now).filter { $0.state != .left }
             let usual = min(2, members.count)

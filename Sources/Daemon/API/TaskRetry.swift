@@ -148,7 +148,7 @@ extension APIServer {
     }
 
     /// Stores a tree on this node, as an upload would; returns `false` if no reachable node has it.
-    private func fetch(_ tree: BlobDigest) async throws -> Bool {
+    func fetch(_ tree: BlobDigest) async throws -> Bool {
         if await driver.blobs.store.has(tree: tree) { return true }
         guard case .treeHolders(let holders) = try await ask(.locateTree(tree)) else {
             return false

@@ -38,17 +38,20 @@ extension TaskView {
     }
 
     /// The same, with what was asked for.
-    ///
-    /// Who may look at tasks need not know their secrets, and the environment is where those are: its keys
-    /// are shown alone.
     init(whole task: TaskStatus) {
         self.init(task)
-        var asked = SpecView(task.spec)
-        asked.environment = asked.environment?.map { $0.keyAndValue?.key ?? $0 }
-        spec = asked
+        spec = SpecView(withoutSecrets: task.spec)
         if !task.dependencies.isEmpty {
             dependencies = task.dependencies.map(DependencyStatusView.init)
         }
+    }
+}
+
+extension SpecView {
+    /// Shows only the keys of the environment: who may look at tasks need not know their secrets.
+    init(withoutSecrets spec: TaskSpec) {
+        self.init(spec)
+        environment = environment?.map { $0.keyAndValue?.key ?? $0 }
     }
 }
 

@@ -1,0 +1,67 @@
+package import Model
+
+/// The body of `POST /v1/schedules`.
+package struct AddScheduleRequest: Codable, Hashable, Sendable {
+    /// The schedule's ID (UUID of version 7), if the client chose it so that it may ask again.
+    package var id: String?
+    /// The cron expression.
+    package var cron: String
+    /// The IANA time zone of the expression; UTC when absent.
+    package var timeZone: String?
+    /// `forbid` or `allow`; `forbid` when absent.
+    package var overlap: String?
+    /// How late a run may start; until the next one is due when absent.
+    package var deadlineSeconds: Double?
+    /// What each run does; its name is the schedule's.
+    package var spec: SpecView
+    /// How many disks must hold the schedule, as in a submission.
+    package var ack: String?
+
+    /// The deadlines that are accepted; nodes' clocks may differ by as much as the shortest.
+    package static let deadlinesSeconds = 10.0...1e9
+
+    enum CodingKeys: String, CodingKey, CaseIterable {
+        case id, cron, overlap, spec, ack
+        case timeZone = "time_zone"
+        case deadlineSeconds = "deadline_seconds"
+    }
+
+    /// Makes a request with the default zone and policies.
+    package init(cron: String, spec: SpecView) {
+        self.cron = cron
+        self.spec = spec
+    }
+
+    /// The times and policies; the node checks the expression and the zone.
+    package func schedule() throws(InvalidInput) -> ScheduleSpec {
+        let policies = ScheduleSpec.Overlap.allCases
+        guard let policy = policies.first(where: { $0.text == overlap ?? "forbid" }) else {
+            throw InvalidInput(field: "overlap", "expected forbid or allow, got \(overlap ?? "")")
+        }
+        if let deadlineSeconds, !Self.deadlinesSeconds.contains(deadlineSeconds) {
+            throw InvalidInput(
+                field: "deadline_seconds",
+                "use 10 seconds to 30 years, or omit it to let a run start until the next is due")
+        }
+        return ScheduleSpec(
+            cron: cron, zone: timeZone ?? "UTC", overlap: policy,
+            deadline: deadlineSeconds.map { .seconds($0) })
+    }
+}
+
+extension AddScheduleRequest: KnownFields {
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
+    /// Those with fields of their own.
+    package static var parts: [String: any KnownFields.Type] { ["spec": SpecView.self] }
+}
+
+extension ScheduleSpec.Overlap {
+    /// The policy's name in the API and on the command line.
+    package var text: String {
+        switch self {
+        case .forbid: "forbid"
+        case .allow: "allow"
+        }
+    }
+}

@@ -1,0 +1,93 @@
+import Foundation
+import Testing
+
+/// Schedules as a user types them.
+@Suite(
+    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .timeLimit(.minutes(4)))
+struct ScheduleTests {
+    @Test func `a schedule is managed through any node, and outlives the one that took it`()
+        async throws
+    {
+        try await TestCluster.run(
+            of: 3,
+            preparing: { cluster in
+                for node in cluster.nodes { await node.set("TZDIR", to: cluster.shared.path) }
+            }
+        ) { cluster in
+            let shell = UserShell(
+                folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0])
+            let other = shell.through(cluster.nodes[1])
+            try await shell.run(ScheduleTests.adding)
+            try await other.run(ScheduleTests.managing)
+            try await eventually("all nodes vote") {
+                try await cluster.members(seenBy: cluster.nodes[0]).count(where: \.voter) == 3
+            }
+            try writeZone(to: cluster.shared.appendingPathComponent("Soon"), minuteStartsIn: 3)
+            try await shell.through(cluster.nodes[2]).run(
+                "client schedule add tick --cron '* * * * *' --tz Soon ./job.sh tick")
+            await cluster.nodes[2].kill()
+            try await other.run(
+                #"""
+                await shows runs tick ' complete '
+                logged $(client schedule runs tick -o name | head -1) 'tick '
+                shows list 'tick .* complete '
+                """#.withShows)
+        }
+    }
+
+    /// Writes a time zone with an offset of some seconds, so that the test need not wait a minute.
+    private func writeZone(to file: URL, minuteStartsIn seconds: Int) throws {
+        let offset = (Int(Date().timeIntervalSince1970) + seconds) % 60
+        // A header, and a block with one type and no transition.
+        var block = Array("TZif2".utf8) + [UInt8](repeating: 0, count: 45)
+        block[39] = 1
+        try Data(block + block + "\nSOON0:00:\(offset)\n".utf8).write(to: file)
+    }
+
+    /// With `--ack 1`, the node that is asked for `run-now` must fetch the script.
+    private static let adding = #"""
+        printf '#!/bin/sh\necho "$* $SECRET"\n' >job.sh
+        chmod +x job.sh
+        exits 0 env TZ=CET-1 client schedule add leap --cron '0 0 29 feb *' -e SECRET=hidden \
+            --ack 1 ./job.sh --tz -h >id
+        said 'time zone UTC .*first run: 2...-02-29T01:00:00\+01:00'
+        exits 1 client schedule add leap --cron @daily true; said exists
+        exits 1 client schedule add bad --cron '0 0 30 2 *' true; said 'never matches'
+        exits 1 client schedule add bad --cron @daily --tz ../shared/Soon true; said 'unknown time zone'
+        exits 1 client schedule add bad --cron @daily --deadline 1s true; said --deadline
+        exits 1 client schedule add bad --cron @daily --memory much true; said 'add: --memory'
+        exits 64 client schedule add bad --cron @daily --array 1-3 true; said 'cannot be used'
+        exits 64 client schedule add bad --cron @daily -i true; said --stdin
+        exits 64 client schedule add bad true --cron @daily; said 'before the command'
+        exits 64 client schedule add bad --cron @daily --name other true; said --name
+        exits 64 client schedule add --cron @daily; said name
+        [ "$(client schedule list -o name)" = leap ]
+        """#
+
+    private static let managing = #"""
+        await shows list 'leap  *active  *0 0 29 feb \*  *UTC .* root$'
+        client schedule status leap | grep -F "add leap --cron '0 0 29 feb *' --tz UTC"
+        client schedule status leap -o json >shown
+        exits 1 grep hidden shown
+        client schedule pause $(cat id)
+        shows list 'leap  *paused'
+        run=$(client schedule run-now leap)
+        client wait $run
+        logged $run '\--tz -h hidden'
+        shows runs leap "$run .* complete .* run-now"
+        client schedule resume leap
+        shows list 'leap  *active .* complete '
+        exits 1 client schedule rm $(cut -c1-2 id); said 'no schedule'
+        client schedule rm $(cut -c25- id)
+        exits 1 client schedule run-now leap; said 'no schedule'
+        [ -z "$(client schedule list -o name)" ]
+        """#.withShows
+}
+
+extension String {
+    /// The script with `shows COMMAND [NAME] PATTERN`, which searches a command's output.
+    fileprivate var withShows: String {
+        #"shows() { client schedule $1 ${3:+$2} | grep -e "${3:-$2}"; }"# + "\n" + self
+    }
+}
