@@ -9,7 +9,7 @@ struct BenchmarksCommand: AsyncParsableCommand {
             ArraysBenchmark.self, ClaimsBenchmark.self, ClusterBenchmark.self,
             ContainersBenchmark.self,
             CoreBenchmark.self, FilesBenchmark.self, IdleBenchmark.self, MembershipBenchmark.self,
-            StreamsBenchmark.self, TableBenchmark.self,
+            QueueBenchmark.self, StreamsBenchmark.self, TableBenchmark.self,
         ])
 }
 

@@ -158,6 +158,7 @@ extension World {
         arrays.label(&job.spec)
         timed.delay(
             &job.spec, submitted: VirtualClock().wall(at: due), scale: scenario.absenceScale)
+        assignSubmitter(to: &job)
         switch clients.random.index(below: 6) {
         case 0: job.ack = .copies(1)
         case 1: job.ack = .copies(3)

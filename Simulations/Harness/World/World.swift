@@ -311,6 +311,7 @@ package final class World {
     private func report(_ machine: Machine, _ life: UInt64) {
         guard machine.life == life else { return }
         checkQueues(of: machine)
+        checkShares(of: machine)
         tell(machine, .wallClock(machine.clock.wall(at: now)))
         tell(
             machine,

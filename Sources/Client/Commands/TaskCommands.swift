@@ -213,7 +213,7 @@ struct WhyCommand: AsyncParsableCommand {
         commandName: "why", abstract: "Explain why a task is still queued.",
         discussion: """
             Shows, for each node, why it has not claimed the task: for example, which parent \
-            the task waits for.
+            the task waits for. Then shows what is ahead of the task in the queue.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -235,6 +235,9 @@ struct WhyCommand: AsyncParsableCommand {
             var table = Table(header: ["NODE", "REASON"])
             table.rows += reasons.map { [$0.node, $0.reason] }
             for line in table.lines { Output.line(line) }
+            guard let ahead = reasons.first?.ahead else { break }
+            Output.line("")
+            Output.line("Ahead of this task: \(ahead).")
         }
     }
 }

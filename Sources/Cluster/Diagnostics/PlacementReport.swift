@@ -24,8 +24,10 @@ struct PlacementReport {
     let stuckCount: Int
 
     /// One reason for each member.
-    var verdicts: [NodeVerdict] {
-        members.map { NodeVerdict(node: $0.id, name: $0.name, reason: reason(for: $0)) }
+    func verdicts(ahead: String?) -> [NodeVerdict] {
+        members.map {
+            NodeVerdict(node: $0.id, name: $0.name, reason: reason(for: $0), ahead: ahead)
+        }
     }
 
     /// Why no reachable member can run a queued task; `nil` when one may.
@@ -71,7 +73,14 @@ struct PlacementReport {
         if isLocal, favored == record.spec.owningArray ?? record.id {
             return "the node has no room yet, and takes no other task until this one fits"
         }
-        guard (member.reserved + record.spec.resources).fits(within: member.capacity) else {
+        let free = member.capacity.left(after: member.reserved)
+        if let name = record.spec.resources.counts.entries.first(where: {
+            $0.count > free.counts[$0.name]
+        })?.name {
+            return "the node has no room: its tasks hold \(member.reserved.counts[name]) of its "
+                + "\(member.capacity.counts[name]) \(name)"
+        }
+        guard record.spec.resources.fits(within: free) else {
             return "the node has no room: its tasks (\(member.runningCount)) reserve too much"
         }
         return isLocal ? localReason : "no known obstacle"

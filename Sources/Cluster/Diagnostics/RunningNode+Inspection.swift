@@ -7,6 +7,18 @@ extension RunningNode {
     /// The node's replica of the lock.
     package var lockReplica: LockAudit { ask { LockAudit($0.lock) } }
 
+    /// What each submitter's tasks reserve: as the scheduler has kept it, and by a recount of the table.
+    package var reservationsBySubmitter: (kept: [String: Resources], recounted: [String: Resources])
+    {
+        ask { node in
+            let held = node.table.records.filter { $0.state == .claimed || $0.state == .running }
+            let recounted = held.map { (QueueKey($0.spec).submitter, $0.spec.resources) }
+            return (
+                node.scheduler.holders.shares.reserved, Dictionary(recounted, uniquingKeysWith: +)
+            )
+        }
+    }
+
     /// The births of one origin that the task table has collected.
     package func collectedBirths(of origin: BootID) -> [ClosedRange<UInt64>] {
         ask { $0.table.collected.intervals(of: origin.value) }

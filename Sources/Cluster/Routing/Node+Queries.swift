@@ -98,7 +98,9 @@ extension Node {
 
     /// For each member, why it has not taken a task; empty when there is no such task.
     package func why(_ id: TaskID, at now: Instant) -> [NodeVerdict] {
-        table.record(id).map { placement(of: $0, at: now).verdicts } ?? []
+        guard let record = table.record(id) else { return [] }
+        let position = QueuePosition(of: record, table, arrays, gate, scheduler.holders, membership)
+        return placement(of: record, at: now).verdicts(ahead: position?.text)
     }
 
     /// Why no reachable member can run a queued task; `nil` when one may, as far as is known.

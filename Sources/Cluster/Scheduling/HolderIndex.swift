@@ -76,12 +76,15 @@ struct HolderIndex: Sendable {
     }
 
     /// Adds up the cluster's capacity again, if the members have changed.
-    ///
-    /// A node that takes no tasks counts for as long as it holds some.
     mutating func updateCapacity(_ membership: Membership) {
         guard membersRevision != membership.revision else { return }
         membersRevision = membership.revision
-        shares.capacity = membership.members.reduce(.zero) { sum, member in
+        shares.capacity = capacity(of: membership)
+    }
+
+    /// What the members give to tasks; one that takes no tasks counts if it still holds some.
+    func capacity(of membership: Membership) -> Resources {
+        membership.members.reduce(.zero) { sum, member in
             let counts = member.state.isInReach && member.metadata.isEligible
             return counts || self[member.id].count > 0 ? sum + member.metadata.capacity : sum
         }

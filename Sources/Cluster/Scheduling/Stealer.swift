@@ -212,7 +212,7 @@ package struct Stealer: Sendable {
             if let found = best(
                 in: entry.line, fitting: free, pass, mayBeEarly: mayBeEarly, at: now)
             {
-                pass.order.charge(found.resources, to: entry)
+                pass.order.charge(found.resources, to: entry, at: now)
                 if found.isChunk { pass.chunkLines.insert(entry.line) }
                 return found
             }

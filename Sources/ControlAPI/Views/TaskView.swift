@@ -253,9 +253,12 @@ package struct WhyView: Codable, Hashable, Sendable {
     package var node: String
     /// The reason.
     package var reason: String
+    /// What is ahead of the task in the cluster's queue; absent when nothing is.
+    package var ahead: String?
 
     /// Makes a view.
-    package init(node: String, reason: String) {
+    package init(node: String, reason: String, ahead: String? = nil) {
+        self.ahead = ahead
         self.node = node
         self.reason = reason
     }

@@ -158,7 +158,7 @@ extension APIServer {
                 return own.isEmpty ? node.why(member.chunk.array, at: NodeDriver.now) : own
             }
         }
-        return try json(verdicts.map { WhyView(node: $0.name, reason: $0.reason) })
+        return try json(verdicts.map { WhyView(node: $0.name, reason: $0.reason, ahead: $0.ahead) })
     }
 
     func stats(_ fragment: String) async throws -> Response {

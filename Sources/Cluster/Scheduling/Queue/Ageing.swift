@@ -45,11 +45,16 @@ struct Ageing: Sendable {
         if steps.count > 2 * Self.stepsMax { steps.removeFirst(Self.stepsMax - 1) }
     }
 
+    /// When a task of a submitter was last claimed; with `priority`, one of that line.
+    func lastClaim(of submitter: String, priority: Int32? = nil) -> Instant? {
+        let subject = Subject(submitter: submitter, priority: priority)
+        return served[subject] ?? servedEarlier[subject]
+    }
+
     /// The whole steps for which a submitter has waited without a claim; with `priority`, in that line.
     func age(of submitter: String, priority: Int32? = nil, waitingSince since: Instant) -> Int {
         guard steps.count > 1, steps[steps.count - 2] > since else { return 0 }
-        let subject = Subject(submitter: submitter, priority: priority)
-        let start = max(since, served[subject] ?? servedEarlier[subject] ?? since)
+        let start = max(since, lastClaim(of: submitter, priority: priority) ?? since)
         var (low, high) = (0, steps.count)
         while low < high {
             let middle = (low + high) / 2

@@ -43,7 +43,7 @@ package struct ClusterShares: Sendable {
     }
 
     /// What each submitter's tasks reserve.
-    package var reserved: [String: Resources] { usages.mapValues(\.resources) }
+    var reserved: [String: Resources] { usages.mapValues(\.resources) }
 
     func usage(of submitter: String) -> HolderIndex.Usage {
         usages[submitter] ?? HolderIndex.Usage()

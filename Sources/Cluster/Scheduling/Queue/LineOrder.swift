@@ -27,6 +27,8 @@ struct LineOrder: Sendable {
         var share: Double
         /// See `Contention.unseenShare`.
         let unseenShare: Double
+        /// Breaks ties of shares: on a node with one slot, everybody holds nothing when it is free.
+        var lastClaim: Instant
         var age = 0
     }
 
@@ -76,11 +78,12 @@ struct LineOrder: Sendable {
     // MARK: Changes
 
     /// Counts a task that the pass has chosen from an entry.
-    mutating func charge(_ resources: Resources, to entry: Entry) {
+    mutating func charge(_ resources: Resources, to entry: Entry, at now: Instant) {
         accounts[entry.account].usage.add(resources)
         accounts[entry.account].share =
             accounts[entry.account].usage.resources.dominantShare(of: shares.capacity)
         accounts[entry.account].age = 0
+        accounts[entry.account].lastClaim = now
         if entry.age > 0, let index = entries.firstIndex(where: { $0.line == entry.line }) {
             entries[index].age = 0
         }
@@ -147,10 +150,10 @@ struct LineOrder: Sendable {
     private var topPriority: Int32 { entries.reduce(.min) { max($0, $1.priority) } }
 
     /// Sorts submitters by their highest lines; the least goes first.
-    private func rank(of entry: Entry, _ top: Int32) -> (Int, Double, Int32, Instant) {
+    private func rank(of entry: Entry, _ top: Int32) -> (Int, Double, Int32, Instant, Instant) {
         let level = Ageing.level(of: entry.priority, age: accounts[entry.account].age, top: top)
         let share = accounts[entry.account].share + accounts[entry.account].unseenShare
-        return (-level, share, -entry.priority, entry.since)
+        return (-level, share, -entry.priority, accounts[entry.account].lastClaim, entry.since)
     }
 
     private mutating func openAccount(
@@ -161,8 +164,8 @@ struct LineOrder: Sendable {
         accounts.append(
             Account(
                 submitter: submitter, usage: usage, share: share,
-                unseenShare: contention.unseenShare(beside: share, next: next, of: shares.capacity))
-        )
+                unseenShare: contention.unseenShare(beside: share, next: next, of: shares.capacity),
+                lastClaim: shares.ageing.lastClaim(of: submitter) ?? Instant(nanoseconds: .min)))
     }
 
     /// Works out the ages, and how much of the cluster the submitters with a backlog hold.

@@ -1,0 +1,29 @@
+import Cluster
+import Model
+
+/// Submitters and priorities in the workload, and the check of the shares that nodes keep.
+///
+/// That no task starves is checked with all others: each must end once the faults are over.
+extension World {
+    private static let submitters = ["ana", "ana", "ana", "ben", "cy", nil]
+    private static let priorities: [Int32] = [0, 0, 0, 0, 1, -1, -1_000, 1_000]
+
+    /// Gives a job a submitter and a priority, in three of four runs.
+    ///
+    /// They follow from its ID, so that they change no other draw.
+    func assignSubmitter(to job: inout Job) {
+        guard scenario.features >= .schedules, !scenario.seed.isMultiple(of: 4) else { return }
+        var random = SeededGenerator(seed: job.id.value.low)
+        job.spec.submitter = World.submitters[random.index(below: World.submitters.count)]
+        job.spec.priority = World.priorities[random.index(below: World.priorities.count)]
+    }
+
+    /// What a node has added up for each submitter is what its table shows.
+    func checkShares(of machine: Machine) {
+        guard let node = machine.node, node.hasLease else { return }
+        let (kept, recounted) = node.reservationsBySubmitter
+        guard kept != recounted else { return }
+        let names = Set(kept.keys).union(recounted.keys).filter { kept[$0] != recounted[$0] }
+        checker.fail("\(machine.name) has miscounted the shares of \(names.sorted())", at: now)
+    }
+}
