@@ -122,7 +122,7 @@ import Testing
             node.offer(1, ben)
         }
         #expect(chosen.count == 100)
-        #expect((1...5).contains(chosen.count { $0 == ben }))
+        #expect((2...8).contains(chosen.count { $0 == ben }))
     }
 
     @Test(arguments: [(1_999, 40...70), (1_900, 100...100)])
@@ -133,6 +133,27 @@ import Testing
             node.now = node.now + .seconds(1)
         }
         #expect(expected.contains(chosen.count { $0 == ben }))
+    }
+
+    @Test func `a new small task does not break up the room of a larger backlog at once`() {
+        let chosen = choices(held: [ana: 4_000]) { node in
+            node.offer(1, ana)
+            node.now = node.now + .seconds(1)
+            node.offer(1, ben, Resources(cpuMillis: 100, memoryBytes: 1))
+        }
+        #expect(chosen.count { $0 == ben } <= 1)
+    }
+
+    @Test(arguments: [0, 1] as [UInt32])
+    func `room that a backlog leaves over is used without a delay for load`(gpus: UInt32) {
+        var large = QueueNode.cores(4)
+        large.counts["gpu"] = gpus
+        let node = QueueNode(large)
+        node.stealer.reserve(QueueNode.cores(1))
+        node.offer(1, ana, large)
+        node.now = node.now + .seconds(1)
+        node.offer(1, ben)
+        #expect(node.serve(1, every: .zero) == (gpus == 0 ? [ben] : []))
     }
 
     // MARK: Kept room
@@ -192,9 +213,9 @@ import Testing
 
     @Test func `why counts what is ahead, and nothing that is held back or behind`() throws {
         let cluster = try FileCluster(1)
-        cluster.insert(1...5, at: 0) { _ in spec("ana") }
+        cluster.insert(1...2, at: 0) { _ in spec("ana") }
         cluster.run(for: .seconds(1))
-        cluster.submit(6, spec("ana"))
+        cluster.insert(3...6, at: 0) { _ in spec("ana") }
         cluster.submit(7, spec("ben", members: 30))
         cluster.submit(8, spec("cy", priority: 5))
         cluster.submit(9, spec("cy", priority: -5))

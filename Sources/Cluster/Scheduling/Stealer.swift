@@ -141,6 +141,10 @@ package struct Stealer: Sendable {
         fileprivate let shares: ClusterShares
         fileprivate let contention: Contention
         fileprivate var order: LineOrder
+        /// Whether the node's room is too small for a line with a backlog.
+        ///
+        /// All nodes are nearly full then, so it waits for its rank only, and not for its load.
+        fileprivate let hasLeftoverRoom: Bool
         /// The tasks that the pass has named.
         fileprivate var named: Set<TaskID> = []
         /// The lines from which it has named a chunk.
@@ -169,7 +173,12 @@ package struct Stealer: Sendable {
         let contention = Contention(policy, ring, shares, at: now)
         let order = LineOrder(&queue, from: firstLine, fitting: room, shares, contention, at: now)
         firstLine = order.nextStart
-        return Pass(shares: shares, contention: contention, order: order)
+        let hasLeftoverRoom =
+            order.entries.contains { !$0.isOverdue }
+            && queue.hasBlockedLine(
+                since: now - contention.overdueAfter, room: room, capacity: capacity)
+        return Pass(
+            shares: shares, contention: contention, order: order, hasLeftoverRoom: hasLeftoverRoom)
     }
 
     /// The next task to ask for; `nil` when there is no other.
@@ -185,7 +194,7 @@ package struct Stealer: Sendable {
     private mutating func nextToClose(in pass: inout Pass, at now: Instant) -> Candidate? {
         guard pass.closesLeft > 0, let line = queue.line(of: .closing),
             queue.oldest(in: line, fitting: .zero) != nil,
-            let candidate = best(in: line, fitting: .zero, pass, mayBeEarly: false, at: now)
+            let candidate = best(in: line, fitting: .zero, pass, backlog: nil, at: now)
         else {
             pass.closesLeft = 0
             return nil
@@ -208,9 +217,9 @@ package struct Stealer: Sendable {
             }
             // A backlog in another line shows that no node is idle, so the steal delay has nothing
             // to sort, and would only give this room to a task that should come later.
-            let mayBeEarly = pass.order.entries.contains { $0.isOverdue && $0.line != entry.line }
+            let backlog = pass.order.entries.first { $0.isOverdue && $0.line != entry.line }
             if let found = best(
-                in: entry.line, fitting: free, pass, mayBeEarly: mayBeEarly, at: now)
+                in: entry.line, fitting: free, pass, backlog: backlog, at: now)
             {
                 pass.order.charge(found.resources, to: entry, at: now)
                 if found.isChunk { pass.chunkLines.insert(entry.line) }
@@ -230,12 +239,12 @@ package struct Stealer: Sendable {
         from pass: inout Pass, with done: LineOrder.Entry, room: Resources, at now: Instant
     ) {
         let before = pass
-        let hasBacklog = pass.order.entries.contains(where: \.isOverdue)
+        let backlog = pass.order.entries.first(where: \.isOverdue)
         pass.order.remove { entry in
             guard entry.line != done.line, queue.queues[entry.line].mayFit(within: room)
             else { return true }
             return !entry.isOverdue && !before.chunkLines.contains(entry.line)
-                && best(in: entry.line, fitting: room, before, mayBeEarly: hasBacklog, at: now)
+                && best(in: entry.line, fitting: room, before, backlog: backlog, at: now)
                     == nil
         }
     }
@@ -256,7 +265,8 @@ package struct Stealer: Sendable {
     /// Ranks go by the members of now: a node that starts is offered its whole backlog before it has
     /// heard of anybody, and all nodes would ask for the same tasks.
     private mutating func best(
-        in line: Int, fitting room: Resources, _ pass: Pass, mayBeEarly: Bool, at now: Instant
+        in line: Int, fitting room: Resources, _ pass: Pass, backlog: LineOrder.Entry?,
+        at now: Instant
     ) -> Candidate? {
         var best: Candidate?
         var (bestTurn, placeToBeat) = (Instant.distantFuture, Int.max)
@@ -268,13 +278,17 @@ package struct Stealer: Sendable {
             let lag = policy.lag(at: place)
             let turn = candidate.turn(lag: lag)
             guard turn < bestTurn else { return true }
-            let due = earliestClaim(of: candidate, lag: lag)
-            if due <= now
-                || mayBeEarly
-                    && pass.contention.admits(
-                        place: place, waited: now - candidate.notBefore,
-                        earlyFraction: pass.order.earlyFraction)
-            {
+            let due =
+                pass.hasLeftoverRoom && policy.rule.candidates != nil
+                ? candidate.notBefore + policy.rule.shortestWait(lag: lag)
+                : earliestClaim(of: candidate, lag: lag)
+            func isAdmitted(before backlog: LineOrder.Entry) -> Bool {
+                pass.contention.admits(
+                    place: place, waited: now - candidate.notBefore,
+                    earlyFraction: pass.order.earlyFraction,
+                    displacesLarger: !backlog.resources.fits(within: candidate.resources))
+            }
+            if due <= now || backlog.map(isAdmitted) == true {
                 (best, bestTurn, placeToBeat) = (candidate, turn, candidate.isChunk ? .max : place)
             } else {
                 wake.bringForward(to: due)

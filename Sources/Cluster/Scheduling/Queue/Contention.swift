@@ -5,7 +5,7 @@ import Model
 /// They all have the same shares, and so the same preference. On a few nodes that does no harm. On a
 /// thousand, they would all ask for one new task, or all serve one submitter.
 struct Contention: Sendable {
-    /// For how long a claim is taken to be unknown to others: the policy's rank delay.
+    /// For how long a claim is taken to be unknown to others: half the policy's rank delay.
     private let span: Duration
     /// How many claims the cluster makes in that time.
     private let rivals: Double
@@ -14,11 +14,13 @@ struct Contention: Sendable {
     /// How long after a task may be claimed every node with room has asked for it.
     let overdueAfter: Duration
 
-    /// How many lock requests per task in the cluster early claims may waste, roughly.
-    private static let wasteBudget = 0.2
+    /// How many nodes ask early within one `span`, per task in the cluster.
+    ///
+    /// More of them shorten the wait, and waste more lock requests (`Docs/Fairness.md`).
+    private static let earlyClaimRate = 0.2
 
     init(_ policy: StealPolicy, _ ring: CandidateRing, _ shares: ClusterShares, at now: Instant) {
-        span = policy.rule.shortestWait(lag: 1)
+        span = policy.rule.shortestWait(lag: 1) / 2
         nodeCount = ring.count
         firstRankCount = policy.rule.candidates.map(Int.init) ?? ring.count
         // One node's batch is no crowd.
@@ -31,9 +33,12 @@ struct Contention: Sendable {
     ///
     /// The places that may do so widen with the time that the task has `waited`. They are fewer the
     /// more rivals there are, and the larger the fraction of all tasks is that are claimed early.
-    func admits(place: Int, waited: Duration, earlyFraction: Double) -> Bool {
+    /// A node that `displacesLarger` tasks lets the first rank go first, where leftover room may do.
+    func admits(place: Int, waited: Duration, earlyFraction: Double, displacesLarger: Bool) -> Bool
+    {
         guard place >= firstRankCount, span > .zero else { return true }
-        let allowed = Self.wasteBudget * (1 + waited / span) * Double(nodeCount)
+        if displacesLarger, waited < span * 2 { return false }
+        let allowed = Self.earlyClaimRate * (1 + waited / span) * Double(nodeCount)
         return Double(place) * rivals * earlyFraction < allowed
     }
 

@@ -12,6 +12,8 @@ struct LineOrder: Sendable {
         let priority: Int32
         /// Its oldest task that fits has waited since then.
         let since: Instant
+        /// What that task reserves.
+        let resources: Resources
         /// Whether every node with room would have claimed that task by now.
         let isOverdue: Bool
         /// Its submitter's index in `accounts`.
@@ -54,6 +56,10 @@ struct LineOrder: Sendable {
         self.shares = shares
         revision = lines.revision
         let count = lines.keys.count
+        var start = start < count ? start : 0
+        while start > 0, lines.keys[start - 1].submitter == lines.keys[start].submitter {
+            start -= 1
+        }
         for offset in 0..<count {
             let line = (start + offset) % count
             guard let oldest = lines.oldest(in: line, fitting: room) else { continue }
@@ -69,9 +75,11 @@ struct LineOrder: Sendable {
             entries.append(
                 Entry(
                     line: line, priority: key.priority, since: oldest.since,
+                    resources: oldest.resources,
                     isOverdue: oldest.notBefore + contention.overdueAfter <= now,
                     account: accounts.count - 1))
         }
+        if entries.isEmpty { nextStart = start }
         if entries.count > 1 { weighWaits() }
     }
 

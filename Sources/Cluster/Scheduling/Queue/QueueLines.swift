@@ -75,6 +75,20 @@ struct QueueLines: Sendable {
         queues[line].oldest(fitting: room)
     }
 
+    /// Whether a line has nothing that fits into `room`, and has been claimable since `cutoff`.
+    ///
+    /// A task that needs a counted resource does not count: nodes that lack it may well be idle.
+    mutating func hasBlockedLine(since cutoff: Instant, room: Resources, capacity: Resources)
+        -> Bool
+    {
+        keys.indices.contains { line in
+            guard !queues[line].mayFit(within: room),
+                let oldest = queues[line].oldest(fitting: capacity)
+            else { return false }
+            return oldest.notBefore <= cutoff && oldest.resources.counts.isEmpty
+        }
+    }
+
     /// Where a key is, or belongs.
     private func position(of key: QueueKey) -> Int {
         var (low, high) = (0, keys.count)
