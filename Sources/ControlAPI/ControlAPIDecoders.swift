@@ -39,6 +39,7 @@ package enum ControlAPIDecoders {
         json(PruneReply.self),
         json(PullFrame.self),
         json(PullRequest.self),
+        json(ResourceView.self),
         json(RetryRequest.self),
         json(ScheduleRunView.self),
         json(ScheduleView.self),

@@ -35,6 +35,8 @@ package final class ContainerRunner: @unchecked Sendable {
     let arming = DispatchQueue(label: "magpie.guard")
     let creates = DispatchSemaphore(value: RunnerConfiguration.createsMax)
     let lock = NSLock()
+    /// Held while devices are checked and claimed; taken before `lock`.
+    let deviceLock = NSLock()
     var watcher: ContainerWatcher?
 
     /// What is known about a container that has not been removed.
@@ -49,6 +51,8 @@ package final class ContainerRunner: @unchecked Sendable {
         var program: pid_t?
         /// The image that stays for it, whoever wants room.
         var image: ImageDigest?
+        /// The devices that it was given.
+        var devices: DeviceRecord?
         /// Which guard it hangs on; `nil` when it does not end with one.
         var guardLife: Guard.Life?
         /// How often a guard had been lost when the container was begun; `nil` once it is made.
@@ -157,6 +161,9 @@ package final class ContainerRunner: @unchecked Sendable {
     /// Whether memory, processors and processes of tasks can be limited here.
     package var limitsResources: Bool { cgroups.isUsable }
 
+    /// The countable resources of this node, and their devices.
+    package var inventory: DeviceInventory { configuration.devices }
+
     /// Whose node it is, when it is not root's.
     package var rootlessUser: RootlessUser? { configuration.rootlessUser }
 
@@ -178,7 +185,7 @@ package final class ContainerRunner: @unchecked Sendable {
         if case .create = command { update(id) { $0.expectsLog = true } }
         queue.async { [self] in
             switch command {
-            case .create(let spec, _): create(id, spec)
+            case .create(let spec, let devices): create(id, spec, devices)
             case .start: start(id)
             case .signal(let signal): signalContainer(id, signal)
             case .stop(let signal): stop(id, signal)

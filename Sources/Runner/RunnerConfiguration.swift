@@ -30,6 +30,8 @@ package struct RunnerConfiguration: Sendable {
     package var allowsHostNetwork = false
     /// The CPU and memory that all tasks may use together; `nil` for no bound but the machine's.
     package var capacity: Resources?
+    /// The devices that containers can be given.
+    package var devices = DeviceInventory()
     /// The node's name, shown to tasks.
     package var nodeName: String
     /// How much of each task's output is kept, in bytes of its log; older output goes first.

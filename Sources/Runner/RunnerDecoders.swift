@@ -8,6 +8,10 @@ package import Model
 package enum RunnerDecoders {
     /// One line for each; new ones go here.
     package static let all: [ByteDecoder] = [
+        ByteDecoder("Runner.CDISpec", .unwritten) { bytes in
+            _ = try CDISpec(text: String(decoding: bytes, as: UTF8.self))
+            return []
+        },
         ByteDecoder("Runner.ImageConfiguration", .unwritten) { bytes in
             let image = try ImageConfiguration(bytes)
             _ = try? image.checkPlatform()

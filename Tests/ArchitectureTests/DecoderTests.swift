@@ -49,7 +49,7 @@ import Testing
     /// Types that could be read, and never are, or from files of this node or user alone.
     private static let onlyWritten: Set<String> = [
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
-        "APITokenStore",
+        "APITokenStore", "DeviceRecord",
         // Fuzzed as a whole, by the decoder `Runner.SeccompProfile`.
         "SeccompDocument", "SeccompDocument.Rule", "SeccompDocument.Scope",
         "OCIConfiguration.ArgumentCondition",
@@ -86,6 +86,7 @@ import Testing
         "Model/TaskSpec+WireCodable": "TaskSpec.self",
         "Runner/ContainerRunner+Launch": "",
         "Runner/ContainerRunner+Usage": "",
+        "Runner/DeviceRecord": "",
         "Runner/ImageCatalog": "",
         "Runner/ImageConfiguration": "Runner.ImageConfiguration",
         "Runner/ImageIndex": "Runner.ImageIndex",

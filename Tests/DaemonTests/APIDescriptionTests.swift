@@ -48,7 +48,7 @@ import Testing
             id: "i", name: "n", address: "a", state: "alive", eligible: true, voter: true,
             leader: true, running: 0, cpus: 1, memory: 1, load: 0, incarnation: 1, version: "0",
             labels: [])
-        (node.evicted, node.evictedBy) = ("t", "n")
+        (node.evicted, node.evictedBy, node.resources) = ("t", "n", [:])
         #expect(try keys(node) == schema("Node"))
         #expect(try keys(EvictRequest(cascade: true)) == schema("Evict"))
         #expect(try keys(EvictionView(evicted: [])) == schema("Evicted"))

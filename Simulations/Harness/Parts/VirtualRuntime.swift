@@ -47,6 +47,10 @@ package struct VirtualRuntime: Sendable {
         package let behaviour: Behaviour
         /// Whether it must end with the node's lease.
         package let isLeaseBound: Bool
+        /// The named resources that its task asked for.
+        package let counts: ResourceCounts
+        /// The devices that it was created with.
+        package let devices: [Device]
         /// Why its node was about to end it, if it was; a crash of the daemon does not change that.
         package fileprivate(set) var endCause: EndCause?
         /// Whether what its program wrote is still there.
@@ -101,11 +105,12 @@ package struct VirtualRuntime: Sendable {
         _ command: ContainerCommand, _ id: ContainerID, _ refusal: ContainerEvent?
     ) -> [Step] {
         switch command {
-        case .create(let spec, _):
+        case .create(let spec, let devices):
             lastGeneration += 1
             containers[id] = Container(
                 phase: .creating, behaviour: Behaviour(of: spec),
-                isLeaseBound: spec.onPartition == .rerun, generation: lastGeneration)
+                isLeaseBound: spec.onPartition == .rerun, counts: spec.resources.counts,
+                devices: devices, generation: lastGeneration)
             return [step(id, refusal ?? .created, draw(latency.create))]
         case .kill:
             let nothing = ContainerFailure(code: 125, message: "there is no such container")
@@ -297,7 +302,9 @@ package struct VirtualRuntime: Sendable {
             case .ended(let event): state = event
             case .creating: return nil
             }
-            return AdoptedContainer(id: id, state: state, endCause: container.endCause)
+            var found = AdoptedContainer(id: id, state: state, endCause: container.endCause)
+            found.devices = container.devices
+            return found
         }
     }
 

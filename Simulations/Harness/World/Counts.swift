@@ -28,6 +28,8 @@ package struct Counts: Sendable {
     package var departures = 0
     /// Containers that were made.
     package var creates = 0
+    /// Devices that containers were made with.
+    package var deviceAssignments = 0
     /// Programs that were started.
     package var starts = 0
     /// Leases that ended before they were renewed.

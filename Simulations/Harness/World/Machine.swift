@@ -23,6 +23,8 @@ final class Machine {
     /// The attempts whose programs have written a log that is still here.
     var logs: Set<ContainerID> = []
     var use = UseRecord()
+    /// What its daemon was last started with.
+    var offer: (counts: ResourceCounts, devices: [Device]) = (ResourceCounts(), [])
     /// The copies that it keeps of others' logs.
     var logCopies: [ContainerID: LogChunk] = [:]
     /// The running daemon's core; `nil` while the daemon is down.

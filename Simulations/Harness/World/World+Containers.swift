@@ -43,6 +43,7 @@ extension World {
             checkImports(of: spec, id, on: machine)
             checkInputs(of: spec, id, on: machine)
             checkRoom(for: id, on: machine)
+            checkDevices(of: id, on: machine)
             counts.creates += 1
             checker.created(id, on: machine.name, at: now)
         }

@@ -18,6 +18,7 @@ extension World {
             machine: machineID(of: machine), machineBoot: MachineBoot(machine.boots),
             wallTime: machine.clock.wall(at: now))
         boot.isKeyNew = machine.isKeyNew
+        devices.damage(&boot.containers)
         machine.isKeyNew = false
         machine.life += 1
         machine.startedAt = now
@@ -48,6 +49,8 @@ extension World {
         var configuration = NodeConfiguration(
             name: nodeName(of: machine), advertise: machine.address,
             capacity: scenario.capacity(of: machine.index))
+        devices.equip(&configuration)
+        machine.offer = (configuration.capacity.counts, configuration.devices)
         configuration.profile = scenario.profile
         configuration.policy = scenario.policy
         configuration.retention = clients.retention

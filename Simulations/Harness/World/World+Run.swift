@@ -67,6 +67,7 @@ extension World {
         // what happens when it lapses.
         let share = World.longTaskShares[clients.random.index(below: World.longTaskShares.count)]
         clients.longTaskShare = scenario.longTaskShare ?? share
+        devices.draw(for: scenario)
         guard scenario.features >= .files else { return }
         files.draw(for: scenario)
         if scenario.retention == nil, drawn == short, files.random.happens(0.5) {
@@ -188,6 +189,7 @@ extension World {
             cpuMillis: UInt32(50 + clients.random.index(below: 500)),
             memoryBytes: UInt64(16 + clients.random.index(below: 128)) << 20)
         if spec.command[0] == "busy" { spec.unnamedLimits = .all }
+        devices.equip(&spec)
         spec.grace = .seconds(1)
         switch clients.random.index(below: 10) {
         case 0: spec.restart = .never

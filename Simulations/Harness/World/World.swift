@@ -67,6 +67,7 @@ package final class World {
     var historyChecker = HistoryChecker()
     var arrayChecker = ArrayChecker()
     var clients: Clients
+    var devices: DeviceWorkload
     var files: FileWorkload
     var arrays: ArrayWorkload
     var timed: TimeWorkload
@@ -122,6 +123,7 @@ package final class World {
         network = VirtualNetwork(count: scenario.nodeCount + copies, seed: seeds.next())
         clients = Clients(seed: seeds.next())
         library = ImageLibrary(seed: scenario.seed)
+        devices = DeviceWorkload(seed: scenario.seed)
         files = FileWorkload(seed: scenario.seed)
         arrays = ArrayWorkload(seed: scenario.seed)
         timed = TimeWorkload(seed: scenario.seed)

@@ -17,8 +17,9 @@ struct NodesListCommand: AsyncParsableCommand {
         commandName: "list", abstract: "List the cluster's nodes.",
         discussion: """
             Shows the membership as the connected node sees it. LOCK is the node's role in the \
-            cluster lock (leader or voter). LOAD is the share of its CPU or memory that is \
-            reserved, whichever is larger.
+            cluster lock (leader or voter). LOAD is the largest reserved share of its CPU, memory \
+            or a countable resource. If any node has GPUs or other countable resources, RESOURCES \
+            shows them as NAME=USED/TOTAL.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -40,9 +41,11 @@ struct NodesListCommand: AsyncParsableCommand {
     }
 
     static func table(_ nodes: [NodeView], isWide: Bool) -> Table {
+        let hasResources = nodes.contains { $0.resources?.isEmpty == false }
         var table = Table(
             header: ["NAME", "STATE", "ADDRESS", "LOCK", "TASKS", "LOAD", "CPUS", "MEMORY"]
-                + (isWide ? ["ELIGIBLE", "INCARNATION", "VERSION", "LABELS", "ID", "EVICTED"] : []))
+                + (isWide ? ["ELIGIBLE", "INCARNATION", "VERSION", "LABELS", "ID", "EVICTED"] : [])
+                + (hasResources ? ["RESOURCES"] : []))
         for node in nodes {
             var row = [
                 node.name, node.state, node.address,
@@ -58,9 +61,16 @@ struct NodesListCommand: AsyncParsableCommand {
                     } ?? "-",
                 ]
             }
+            if hasResources { row.append(text(node.resources ?? [:])) }
             table.rows.append(row)
         }
         return table
+    }
+
+    private static func text(_ resources: [String: ResourceView]) -> String {
+        guard !resources.isEmpty else { return "-" }
+        return resources.sorted { $0.key < $1.key }
+            .map { "\($0.key)=\($0.value.used)/\($0.value.total)" }.joined(separator: ",")
     }
 }
 

@@ -11,7 +11,10 @@ enum Adoption {
     /// It has ended, and its last event has yet to be handled.
     case ended(Allocation)
 
-    init(of container: AdoptedContainer, _ context: ExecutionContext, _ table: TableReplica) {
+    init(
+        of container: AdoptedContainer, _ context: ExecutionContext, _ table: TableReplica,
+        mutation: NodeMutation?
+    ) {
         let id = container.id
         guard let record = table.record(id.task), record.outcome == nil,
             let row = record.attempts.last(where: {
@@ -22,6 +25,10 @@ enum Adoption {
             return
         }
         var allocation = Allocation(adopting: container, row, record.spec, context)
+        // It may hold more devices than it asked for, if its record was unreadable.
+        allocation.claim.spec.resources.counts =
+            mutation.isOn(.forgetsInheritedCounts)
+            ? ResourceCounts() : record.spec.resources.counts.covering(container.devices)
         switch container.state {
         case .started where allocation.endCause != .forfeited:
             self = Adoption.resuming(allocation, age: container.age, row, record, context)

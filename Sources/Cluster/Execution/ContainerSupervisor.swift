@@ -20,6 +20,7 @@ struct ContainerSupervisor: Sendable {
     /// They keep their resources until the runner answers, so that nothing is claimed in their place.
     private var stuck: [ContainerID: Allocation] = [:]
     private var inherited: InheritedContainers
+    private var devices: DevicePool
     private var waits = CreationWaits()
     private var endings: AttemptEndings
     private var reaper = ContainerReaper()
@@ -28,6 +29,7 @@ struct ContainerSupervisor: Sendable {
         let timing = BlobTiming(profile: configuration.profile)
         inherited = InheritedContainers(containers)
         mutation = configuration.mutation
+        devices = DevicePool(configuration.devices, inheriting: containers, mutation: mutation)
         inputsWait = timing.inputsWait
         endings = AttemptEndings(timing: timing)
     }
@@ -195,6 +197,11 @@ struct ContainerSupervisor: Sendable {
             let report = AttemptReport(allocation, context)
             return [add(allocation), markEnded(allocation)] + report.lacks(error).actions
         }
+        guard devices.assign(claim.spec.resources.counts, to: claim.id) else {
+            let ending = AttemptReport(allocation, context)
+                .neverRan(reason: AttemptReason.devicesInUse, backoff: RestartBackoff.delayMin)
+            return [add(allocation), markEnded(allocation)] + ending.actions
+        }
         let actions = [add(allocation)] + AttemptReport(allocation, context).claimed()
         let requests = waits.add(claim.id, for: allocation.spec, context.storedTrees)
         return actions + (requests.isEmpty ? create(claim.id, at: context.now) : requests)
@@ -211,7 +218,7 @@ struct ContainerSupervisor: Sendable {
         allocations[id]?.isCreateRequested = true
         return [
             .timer(.supervisor(.creationOverdue(id)), due: now + allocation.creationTimeMax),
-            .container(id, .create(allocation.spec)),
+            .container(id, .create(allocation.spec, devices: devices.devices(of: id))),
         ]
     }
 
@@ -365,6 +372,7 @@ struct ContainerSupervisor: Sendable {
 
     private mutating func markEnded(_ allocation: Allocation) -> Action {
         allocations[allocation.id]?.phase = .ended
+        devices.release(allocation.id)
         return .scheduler(.released(allocation))
     }
 
@@ -419,6 +427,7 @@ struct ContainerSupervisor: Sendable {
         case .created, .started: return kill(id, because: .forfeited)
         case .noted, .used, .stopped: return []
         case .exited, .failed, .vanished, .declined:
+            devices.release(id)
             var actions: [Action] = [.container(id, .remove)]
             if let late = stuck.removeValue(forKey: id) {
                 actions.append(.scheduler(.released(late)))
@@ -451,7 +460,7 @@ struct ContainerSupervisor: Sendable {
         _ container: AdoptedContainer, _ context: ExecutionContext, _ table: TableReplica,
         _ membership: Membership
     ) -> [Action] {
-        switch Adoption(of: container, context, table) {
+        switch Adoption(of: container, context, table, mutation: mutation) {
         case .discard: return inherited.discard(container)
         case .resume(let allocation, let actions):
             // The earlier daemon may have died before it sent the stop signal.

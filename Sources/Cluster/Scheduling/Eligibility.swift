@@ -46,6 +46,9 @@ struct Eligibility: Sendable {
         if let missing = spec.constraints.first(where: { !labels.contains($0) }) {
             return .missingLabel(missing)
         }
+        for entry in spec.resources.counts.entries where entry.count > capacity.counts[entry.name] {
+            return .lacksResource(entry, offered: capacity.counts[entry.name])
+        }
         return spec.resources.fits(within: capacity) ? nil : .tooSmall
     }
 

@@ -1,3 +1,5 @@
+import Model
+
 /// Why a node can't run a task, however much room it has.
 enum Ineligibility: Hashable, Sendable {
     /// The node has no container runtime.
@@ -8,6 +10,8 @@ enum Ineligibility: Hashable, Sendable {
     case missingLabel(String)
     /// The task requests more than the node's whole capacity.
     case tooSmall
+    /// The task requests more of a named resource than the node has.
+    case lacksResource(ResourceCounts.Entry, offered: UInt32)
     /// The volume is outside the allowed directories.
     case volumeForbidden(String)
     /// The root file system is outside the allowed directories.
@@ -36,6 +40,10 @@ extension Ineligibility: CustomStringConvertible {
         case .notAccepting: "does not accept tasks"
         case .missingLabel(let label): "does not have the label \(label)"
         case .tooSmall: "is too small: the task requests more than the node's total capacity"
+        case .lacksResource(let wanted, offered: 0): "does not have the resource \(wanted.name)"
+        case .lacksResource(let wanted, let offered):
+            "has only \(offered) of the resource \(wanted.name), and the task requests "
+                + "\(wanted.count)"
         case .volumeForbidden(let path): "does not allow the volume \(path) (--allow-volume)"
         case .rootfsForbidden(let path):
             "does not allow the root file system \(path) (--allow-volume)"

@@ -64,6 +64,8 @@ package struct NodeConfiguration: Sendable {
     package var advertise: PeerAddress
     /// What tasks may use of this machine.
     package var capacity: Resources
+    /// The devices behind some of the capacity's counts, one for each unit.
+    package var devices: [Device] = []
     /// Labels `K=V`, sorted.
     package var labels: [String] = []
     /// Timing of membership and lock.

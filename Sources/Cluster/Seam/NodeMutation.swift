@@ -6,6 +6,10 @@ package enum NodeMutation: String, MutationSwitch {
     case startsUnchecked
     /// Counts tasks at their reservations, whatever they use.
     case ignoresMeasuredUse
+    /// Takes all devices for free after a restart of the daemon.
+    case forgetsInheritedDevices
+    /// Reserves no named resources for the containers of an earlier daemon.
+    case forgetsInheritedCounts
     /// Closes an end that an earlier holder reported without that holder's outputs.
     case closesWithoutOutputs
     /// Drops file trees after their grace period, although a task names them.

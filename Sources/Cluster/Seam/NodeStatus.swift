@@ -45,7 +45,7 @@ package struct NodeStatus: Hashable, Sendable {
     /// How it was shut out, if it was.
     package var eviction: EvictionStatus?
 
-    /// The larger share of CPU or memory that is reserved, 0 for an idle node.
+    /// The largest reserved share of any of its resources, 0 for an idle node.
     package var load: Double { reserved.dominantShare(of: capacity) }
 }
 

@@ -3,9 +3,114 @@ import Model
 extension Quantities {
     /// The most of one resource that a task requests, or a node offers.
     package static let resourceCountMax: UInt32 = 1_000_000_000
+
+    /// Names that have options of their own, for tasks and for nodes.
+    private static let builtInResources = [
+        "cpu": "--cpus", "cpus": "--cpus", "mem": "--memory", "memory": "--memory",
+        "gpus": "gpu=COUNT",
+    ]
+
+    /// Reads `NAME=COUNT`, or Slurm's `NAME:COUNT`.
+    package static func resource(
+        _ text: String
+    ) throws(InvalidInput) -> (name: String, count: UInt32) {
+        guard let separator = text.lastIndex(where: { $0 == "=" || $0 == ":" }) else {
+            throw InvalidInput("\(text) is not NAME=COUNT; use for example licence=1")
+        }
+        let name = String(text[..<separator])
+        guard ResourceCounts.isName(name) else {
+            throw InvalidInput(
+                "\(text) has no valid resource name; use up to \(ResourceCounts.nameSizeBytesMax) "
+                    + "lower-case letters, digits, '_', '.' or '-', starting with a letter")
+        }
+        if let option = builtInResources[name] {
+            throw InvalidInput("\(name) is not a countable resource; use \(option)")
+        }
+        guard let count = UInt32(text[separator...].dropFirst()), count <= resourceCountMax else {
+            throw InvalidInput(
+                "\(text) has no valid count; use a whole number from 0 to \(resourceCountMax)")
+        }
+        return (name, count)
+    }
 }
 
 extension OptionType<[String], ResourceCounts> {
-    static let resourceCounts: Self = OptionType<[String], [String]>.list(of: .text).converted(
-        read: { _ in ResourceCounts() }, show: { _ in nil })
+    static let resourceCounts: Self = OptionType<[String], [String]>.list(of: .text)
+        .documenting("maxItems", ResourceCounts.countMax)
+        .converted(
+            read: { (texts) throws(InvalidInput) in
+                guard texts.count <= ResourceCounts.countMax else { throw .tooManyResources }
+                var counts: [String: UInt32] = [:]
+                for (name, count) in try texts.map(Quantities.resource)
+                where counts.updateValue(count, forKey: name) != nil {
+                    throw InvalidInput("\(name) is named more than once; give one count for it")
+                }
+                return ResourceCounts(counts)
+            }, show: { $0.entries.map { "\($0.name)=\($0.count)" } })
+}
+
+extension OptionType<UInt32, UInt32> {
+    /// A number of GPUs; the flag also takes Slurm's `gpu:2`, and explains Docker's forms.
+    static let gpuCount: Self = {
+        let number = count(in: 0...Quantities.resourceCountMax)
+        var type: Self = number.converted(read: { $0 }, show: { $0 == 0 ? nil : $0 })
+        type.parse = { (values) throws(InvalidInput) in
+            let text = values[0]
+            for prefix in ["gpu:", "count="] where text.hasPrefix(prefix) {
+                if let count = UInt32(text.dropFirst(prefix.count)) { return count }
+            }
+            guard text != "all" else {
+                throw InvalidInput(
+                    "all is not supported, since a task may run on any node; give a number, such "
+                        + "as --gpus 1 ('client nodes' shows how many each node has)")
+            }
+            guard !text.contains(where: { $0 == ":" || $0 == "=" }) else {
+                throw InvalidInput(
+                    "\(text) is not supported, since the node chooses the GPUs; give a number, and "
+                        + "select a model with a node label and --constraint")
+            }
+            return try number.parse(values)
+        }
+        return type
+    }()
+}
+
+extension TaskSpec {
+    /// What the option `gpus` sets.
+    var gpuCount: UInt32 {
+        get { resources.counts[ResourceCounts.gpu] }
+        set { resources.counts[ResourceCounts.gpu] = newValue }
+    }
+
+    /// What the option `resources` sets: it may name GPUs too, but never shows or clears them.
+    var otherCounts: ResourceCounts {
+        get { resources.counts.left(after: ResourceCounts([ResourceCounts.gpu: .max])) }
+        set {
+            let gpus = gpuCount
+            resources.counts = newValue
+            if gpuCount == 0 { gpuCount = gpus }
+        }
+    }
+}
+
+extension SpecView {
+    /// Checks that `gpus` and `resources` agree, and fit a spec together.
+    func checkCounts(in spec: TaskSpec) throws(InvalidInput) {
+        let listed = try (resources ?? []).map(Quantities.resource)
+        if let gpus, let other = listed.first(where: { $0.name == ResourceCounts.gpu }),
+            other.count != gpus
+        {
+            throw InvalidInput(
+                field: "gpus",
+                "\(gpus) contradicts the resource gpu=\(other.count); omit one of them")
+        }
+        guard spec.resources.counts.entries.count <= ResourceCounts.countMax else {
+            throw InvalidInput(field: "resources", InvalidInput.tooManyResources.cause)
+        }
+    }
+}
+
+extension InvalidInput {
+    fileprivate static let tooManyResources = InvalidInput(
+        "too many resources; the limit is \(ResourceCounts.countMax), including gpu")
 }

@@ -21,6 +21,7 @@ extension SpecView {
         let view = withoutDefaultLimits()
         for option in TaskOption.all { try option.read(view, &spec) }
         try checkCombinations(in: spec)
+        try checkCounts(in: spec)
         if spec.array != nil { try SpecView.checkArray(spec) }
         if spec.files == nil, spec.dependencies.contains(where: { $0.upload != nil }) {
             spec.files = TaskFiles(inputs: nil)

@@ -5,12 +5,11 @@ extension SpecView {
     static let queueOptions: [TaskOption] = [
         TaskOption(
             "gpus", .init("gpus", value: "count"), view: \.gpus, spec: \.gpuCount,
-            type: .count(in: 0...Quantities.resourceCountMax)
-                .converted(read: { $0 }, show: { $0 == 0 ? nil : $0 }),
+            type: .gpuCount,
             help: "Give the task this many GPUs of its node, for its sole use."),
         TaskOption(
             "resources", .init("resource", value: "name=count"),
-            view: \.resources, spec: \.resources.counts, type: .resourceCounts,
+            view: \.resources, spec: \.otherCounts, type: .resourceCounts,
             help: "Reserve a resource that nodes offer with 'daemon start --resource': "
                 + "NAME=COUNT."),
         TaskOption(
@@ -25,13 +24,6 @@ extension SpecView {
                 + "or a delay such as +90m.",
             apiHelp: "Start no earlier than this time, given as RFC 3339."),
     ]
-}
-
-extension TaskSpec {
-    fileprivate var gpuCount: UInt32 {
-        get { resources.counts[ResourceCounts.gpu] }
-        set { resources.counts[ResourceCounts.gpu] = newValue }
-    }
 }
 
 extension OptionType<Int32, Int32> {

@@ -211,7 +211,9 @@ package struct NodeView: Codable, Hashable, Sendable {
     package var cpus: Double
     /// Bytes of memory that it gives to tasks.
     package var memory: UInt64
-    /// The larger share of both that is reserved, 0…1.
+    /// Its GPUs and other countable resources, by name; absent from a node of an earlier version.
+    package var resources: [String: ResourceView]?
+    /// The largest reserved share of any of these.
     package var load: Double
     /// The SWIM incarnation number.
     package var incarnation: UInt64

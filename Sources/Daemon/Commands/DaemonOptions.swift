@@ -76,6 +76,8 @@ struct DaemonOptions: ParsableArguments {
             "Memory for tasks, such as 8G (default: 80% of physical memory).", valueName: "size"))
     var memory: String?
 
+    @OptionGroup var resources: ResourceOptions
+
     @Option(
         help: ArgumentHelp(
             "Node label that task constraints can match. Repeatable.", valueName: "key=value"))
@@ -190,6 +192,7 @@ struct DaemonOptions: ParsableArguments {
             ("cpus", [cpus]),
             ("memory", [memory]), ("label", label), ("profile", [profile]),
             ("steal-policy", [stealPolicy]),
+            ("resource", resources.resource), ("cdi-dir", resources.cdiDir),
             ("allow-volume", allowVolume), ("allow-cap", allowCap),
             ("allow-host-network", [allowHostNetwork ? "true" : nil]),
             ("runtime", [runtime]), ("retain", [retain]),

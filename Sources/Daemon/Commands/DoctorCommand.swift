@@ -9,7 +9,8 @@ struct DoctorCommand: AsyncParsableCommand {
         abstract: "Check whether this machine can run tasks.",
         discussion: """
             Reports missing prerequisites and any limits that this machine cannot enforce. It also \
-            starts a real container and verifies that its read-only mounts are read-only.
+            starts a real container and verifies that its read-only mounts are read-only, and \
+            lists the GPUs and other devices in the CDI specs.
 
             Exits with 0 if tasks can run here, and with 1 otherwise.
 
@@ -34,6 +35,8 @@ struct DoctorCommand: AsyncParsableCommand {
             valueName: "program"))
     var runtime: String?
 
+    @OptionGroup var resources: ResourceOptions
+
     /// Set in the child process that runs the container.
     @Option(help: .private) var trialFolder: String?
 
@@ -42,6 +45,7 @@ struct DoctorCommand: AsyncParsableCommand {
         let variables = DaemonSettings.environment(ProcessInfo.processInfo.environment)
         let directory = dataDirectory.path
         var findings = Doctor.examine(Doctor.machine(for: directory))
+        findings += try deviceFindings(variables)
         if !findings.contains(where: { $0.level == .error }) {
             findings.append(
                 Doctor.tryContainer(for: directory, runtime: runtime ?? variables["runtime"]?.last)
@@ -51,6 +55,13 @@ struct DoctorCommand: AsyncParsableCommand {
         }
         print(try DoctorCommand.report(findings, as: output))
         if findings.contains(where: { $0.level == .error }) { throw ExitCode(1) }
+    }
+
+    private func deviceFindings(_ variables: [String: [String]]) throws -> [Doctor.Finding] {
+        let given = ["resource": resources.resource, "cdi-dir": resources.cdiDir]
+        let settings = try ResourceSettings(variables.merging(given.filter { !$1.isEmpty }) { $1 })
+        return Doctor.examine(
+            settings.readCatalog(), in: settings.cdiFolders, counts: settings.counts)
     }
 
     private func runContainer(in folder: String) async throws {

@@ -49,6 +49,10 @@ enum Daemon {
         let images = try openImages(settings)
         for notice in images.notices { logger.warning("\(notice)") }
         let runner = try makeRunner(settings, images)
+        for warning in runner?.inventory.warnings ?? [] { logger.warning("\(warning)") }
+        for device in runner?.inventory.devices ?? [] {
+            logger.info("offering the device \(device.name)")
+        }
         do {
             try await run(settings, join, directory, runner, images, logger)
         } catch {
@@ -177,6 +181,8 @@ enum Daemon {
                 runtime: settings.runtime, rootfs: settings.rootfs,
                 volumesAllowed: settings.volumesAllowed)
             configuration.capacity = settings.capacity
+            configuration.devices = DeviceInventory(
+                settings.resources.readCatalog(), counts: settings.resources.counts)
             configuration.logSizeBytesMax = settings.logSizeBytesMax
             configuration.capabilitiesAllowed = settings.capabilitiesAllowed
             configuration.allowsHostNetwork = settings.allowsHostNetwork
@@ -263,6 +269,8 @@ enum Daemon {
         if advertise.port == 0 { advertise.port = bound.port }
         var configuration = NodeConfiguration(
             name: settings.name, advertise: advertise, capacity: settings.capacity)
+        configuration.capacity.counts = runner?.inventory.counts ?? ResourceCounts()
+        configuration.devices = runner?.inventory.devices ?? []
         configuration.labels = settings.labels
         configuration.profile = settings.profile
         configuration.policy = settings.policy

@@ -20,6 +20,7 @@ struct DaemonSettings {
     var apiCertificate: (certificate: String, key: String)?
     var rootfs: String?
     var capacity: Resources
+    var resources: ResourceSettings
     var labels: [String]
     var profile: TimingProfile
     /// How long the node waits before it takes tasks.
@@ -44,6 +45,7 @@ struct DaemonSettings {
     var token: JoinTokenSource
 
     static let known: Set<String> = [
+        "resource", "cdi-dir",
         "data-dir", "name", "bind", "advertise", "api", "rootfs", "cpus", "memory", "label",
         "profile", "allow-volume", "runtime", "retain", "log-level", "log-max", "no-tasks", "token",
         "allow-cap", "allow-host-network", "image-max", "steal-policy", "api-cert", "api-key",
@@ -51,7 +53,9 @@ struct DaemonSettings {
     ]
 
     /// Options that may be given several times; in a variable they are parted by commas.
-    static let repeatable: Set<String> = ["label", "allow-volume", "allow-cap"]
+    static let repeatable: Set<String> = [
+        "label", "allow-volume", "allow-cap", "resource", "cdi-dir",
+    ]
 
     /// The least memory that a node can give: that of the smallest task.
     static let memoryBytesMin: UInt64 = 4 << 20
@@ -88,6 +92,7 @@ struct DaemonSettings {
         rootfs = try last("rootfs").map(DaemonSettings.rootfs)
         runtime = last("runtime")
         labels = try DaemonSettings.labels(values["label"] ?? [])
+        resources = try ResourceSettings(values, labels: labels)
         let profileName = last("profile") ?? "lan"
         guard let profile = TimingProfile(rawValue: profileName) else {
             throw StartFailure("--profile \(profileName): expected lan, wan or local")

@@ -101,7 +101,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var asksForLimits: Bool {
         guard unnamedLimits.isEmpty else { return !unnamedLimits.contains(.all) }
         let usual = TaskSpec(command: [])
-        return resources != usual.resources || pidsMax != usual.pidsMax
+        return resources.cpuMillis != usual.resources.cpuMillis
+            || resources.memoryBytes != usual.resources.memoryBytes || pidsMax != usual.pidsMax
     }
 
     /// Whether it is said what to run: by the task, or by its image.

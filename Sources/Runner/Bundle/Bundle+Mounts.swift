@@ -11,6 +11,7 @@ extension BundleWriter {
         mounts += plan.hostBinds.map {
             mount($0, "bind", $0, readOnlyBind($0) + ["nosuid", "nodev"])
         }
+        mounts += deviceMounts(plan)
         if plan.work != nil {
             let options = ["rbind", "rw", "nosuid", "nodev"]
             mounts.append(mount(TaskFiles.directory, "bind", paths.workPin, options))

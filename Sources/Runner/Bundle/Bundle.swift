@@ -26,15 +26,19 @@ struct BundleWriter {
     /// - Parameters:
     ///   - spec: A spec whose image is a directory by now.
     ///   - skeleton: The host's skeleton, for a task that runs on it.
+    ///   - devices: What the task's devices add.
     /// - Returns: The plan from which the container is checked and made.
     /// - Throws: `ContainerFailure` 125 for a root file system, volume or user that is not there.
-    func plan(_ spec: TaskSpec, skeleton: String?) throws(ContainerFailure) -> ContainerPlan {
+    func plan(
+        _ spec: TaskSpec, skeleton: String?, devices: DeviceEdits = DeviceEdits()
+    ) throws(ContainerFailure) -> ContainerPlan {
         do throws(RunnerError) {
             let sources = try spec.volumes.map(source(of:))
             let lower = if let skeleton { skeleton } else { try lower(of: spec) }
             return try ContainerPlan(
                 spec, lower: lower,
-                hostBinds: skeleton == nil ? [] : HostRootfs.binds, volumeSources: sources)
+                hostBinds: skeleton == nil ? [] : HostRootfs.binds, volumeSources: sources,
+                devices: devices)
         } catch {
             throw ContainerFailure(code: 125, message: "\(error)")
         }
@@ -118,11 +122,13 @@ struct BundleWriter {
             linux.uidMappings = mappings("uid_map", of: sandbox)
             linux.gidMappings = mappings("gid_map", of: sandbox)
         }
-        return OCIConfiguration(
+        var document = OCIConfiguration(
             hostname: plan.hostname,
             root: .init(path: paths.rootfs, readonly: spec.options.isRootReadOnly),
             process: process(plan, paths.id), mounts: mounts(plan, paths), linux: linux,
             annotations: rights.compiled.map { [SeccompFilter.annotation: $0] } ?? [:])
+        addDevices(of: plan, to: &document)
+        return document
     }
 
     private func process(_ plan: ContainerPlan, _ id: ContainerID) -> OCIConfiguration.Process {

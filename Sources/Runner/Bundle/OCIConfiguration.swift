@@ -47,6 +47,7 @@ struct OCIConfiguration: Encodable {
         var seccomp: Seccomp
         var cgroupsPath: String?
         var resources: Resources?
+        var devices: [Device]?
         var uidMappings: [[String: UInt32]]?
         var gidMappings: [[String: UInt32]]?
     }
@@ -66,6 +67,26 @@ struct OCIConfiguration: Encodable {
     struct DeviceRule: Encodable {
         var allow: Bool
         var access: String
+        var type: String?
+        var major: UInt32?
+        var minor: UInt32?
+    }
+
+    struct Device: Encodable {
+        var path: String
+        var type: String
+        var major: UInt32
+        var minor: UInt32
+        var fileMode: UInt32
+        var uid: UInt32?
+        var gid: UInt32?
+    }
+
+    struct Hook: Encodable, Equatable {
+        var path: String
+        var args: [String]
+        var env: [String]
+        var timeout: UInt32?
     }
 
     struct Seccomp: Encodable {
@@ -96,4 +117,5 @@ struct OCIConfiguration: Encodable {
     var mounts: [Mount]
     var linux: Linux
     var annotations: [String: String]
+    var hooks: [String: [Hook]]?
 }

@@ -67,6 +67,8 @@ struct ContainerPaths: Sendable {
     var pidFile: String { "\(bundle)/pid" }
     var monitorPidFile: String { "\(bundle)/conmon.pid" }
     var sandboxFile: String { "\(bundle)/sandbox" }
+    /// The container's `DeviceRecord`, if it has devices.
+    var deviceFile: String { "\(bundle)/devices" }
     /// Where the runtime writes its own warnings and errors, apart from the program's output.
     var runtimeLog: String { "\(bundle)/runtime.log" }
     /// The number of the project that limits the writable layer, if one does.

@@ -4,7 +4,7 @@ import Model
 
 /// Makes a container, up to the point where its program can start. Runs on the container's queue.
 extension ContainerRunner {
-    func create(_ id: ContainerID, _ wanted: TaskSpec) {
+    func create(_ id: ContainerID, _ wanted: TaskSpec, _ devices: [Device]) {
         defer { workInputs.forget(id) }
         // One that is there, or was, is not made again: nobody may take its place.
         guard let entry = entry(id), !entry.isCreated, !entry.hasEnded else { return }
@@ -16,15 +16,21 @@ extension ContainerRunner {
             try prepare(paths)
             keepLog(id)
             // Large images take their time: others are made meanwhile.
-            let spec = try resolve(try bundles.settleRoot(of: wanted), paths, &notes)
+            var spec = try resolve(try bundles.settleRoot(of: wanted), paths, &notes)
+            let edits = try claim(devices, for: paths)
+            spec.environment = edits.environment(between: spec.environment, and: wanted.environment)
             if spec.options.hasUserNamespace { letThrough(to: paths) }
             // A volume whose network is dead may hang for ever: that, too, holds up nobody else.
-            plan = try self.plan(spec, for: id)
+            plan = try self.plan(spec, devices: edits, for: id)
             if let spec = plan.specWithFiles(of: wanted) {
                 plan = try plan.mountingWork(paths.work, for: spec)
             }
             try bundles.checkSettings(plan)
             if plan.work == nil { try bundles.checkProgram(plan) }
+            notes += try bundles.checkDevices(plan)
+            try recordDevices(of: plan, paths)
+        } catch let unavailable as DevicesUnavailable {
+            return end(id, .declined(unavailable.reason))
         } catch let failure as ContainerFailure {
             return fail(id, failure)
         } catch ImageTrouble.failed(let failure) {
@@ -91,8 +97,11 @@ extension ContainerRunner {
     /// Looks up what a spec names on this node.
     ///
     /// - Throws: `ContainerFailure` when the task is at fault, `RunnerError` when the node is.
-    func plan(_ spec: TaskSpec, for id: ContainerID) throws -> ContainerPlan {
-        try bundles.plan(spec, skeleton: bundles.usesHost(spec) ? hostRoot.acquire(for: id) : nil)
+    func plan(
+        _ spec: TaskSpec, devices: DeviceEdits = DeviceEdits(), for id: ContainerID
+    ) throws -> ContainerPlan {
+        let skeleton = try bundles.usesHost(spec) ? hostRoot.acquire(for: id) : nil
+        return try bundles.plan(spec, skeleton: skeleton, devices: devices)
     }
 
     /// Whether the task's memory is set aside, or it named none.

@@ -185,6 +185,7 @@ extension ContainerRunner {
     }
 
     func end(_ id: ContainerID, _ event: ContainerEvent) {
+        cleanDevices(of: id)
         update(id) { $0.hasEnded = true }
         tasks.release(id)
         let paths = ContainerPaths(id, configuration)
@@ -215,6 +216,7 @@ extension ContainerRunner {
     func remove(_ id: ContainerID) {
         let paths = ContainerPaths(id, configuration)
         endCalls(of: id)
+        if postponesRemoval(of: paths) { return }
         // Of a container whose namespace is dead the runtime has its groups and its notes, no more:
         // that takes no program. Otherwise it is asked to see to the rest.
         let isGone = sandbox(of: paths) == nil && removeGroup(of: paths)

@@ -17,6 +17,7 @@ extension ContainerRunner {
             guard let id = ContainerID(name), var found = adopt(id) else { return nil }
             let cause = Files.text(ContainerPaths(id, configuration).endCauseFile)
             found.endCause = cause.flatMap { EndCause(rawValue: $0) }
+            found.devices = adoptDevices(of: id)
             return found
         }
     }

@@ -28,6 +28,8 @@ struct ExecProcessSpec {
         if let wanted = program.user {
             user = try tree.user(wanted)
             try BundleWriter.checkUser(user, node)
+            let deviceGroups = DeviceRecord.read(paths, DeviceInventory())?.groups ?? []
+            user.otherGroups += Set(deviceGroups).subtracting(user.otherGroups).sorted()
             added.insert("HOME=\(user.home)", at: 0)
             let own = user.user == 0 ? capabilities["bounding"] ?? [String]() : [String]()
             for kind in ["effective", "permitted"] { capabilities[kind] = own }

@@ -9,6 +9,8 @@ struct ContainerPlan {
     let hostBinds: [String]
     /// The real source of each volume.
     let volumeSources: [String]
+    /// What its devices add; their mounts come before the task's own.
+    private(set) var devices: DeviceEdits
     /// The files as the task will see them, mounts included.
     var tree: RootTree
     let account: TaskAccount
@@ -24,15 +26,17 @@ struct ContainerPlan {
     ///   cannot be mounted.
     init(
         _ spec: TaskSpec, lower: String, hostBinds: [String], volumeSources: [String],
-        workSource: String? = nil
+        devices: DeviceEdits, workSource: String? = nil
     ) throws(RunnerError) {
         self.spec = spec
         self.lower = lower
         self.hostBinds = hostBinds
         self.volumeSources = volumeSources
+        self.devices = devices
         var tree = RootTree(lower)
         account = try TaskAccount(spec.options.user, in: tree)
         for path in hostBinds { tree.mount(Files.realPath(path), at: path, isReadOnly: true) }
+        self.devices.fit(into: &tree)
         work = try workSource.map { (source) throws(RunnerError) in
             try ContainerPlan.mountWork(source, in: &tree)
         }
@@ -60,7 +64,7 @@ struct ContainerPlan {
         do {
             return try ContainerPlan(
                 spec, lower: lower, hostBinds: hostBinds, volumeSources: volumeSources,
-                workSource: Files.realPath(folder.root))
+                devices: devices, workSource: Files.realPath(folder.root))
         } catch {
             throw ContainerFailure(code: 125, message: "\(error)")
         }

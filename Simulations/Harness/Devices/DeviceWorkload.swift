@@ -1,0 +1,54 @@
+import Cluster
+import Model
+
+/// Gives nodes GPUs and licences, and lets some tasks ask for them.
+struct DeviceWorkload {
+    /// A resource that is a plain count.
+    static let licence = "licence"
+    /// The GPUs of every machine; a daemon offers some of them.
+    static let installed = (0..<4).map { Device(resource: ResourceCounts.gpu, name: "gpu=\($0)") }
+
+    /// The most of a resource that a task asks for, and the least that a node offers.
+    private static let requestMax = 2
+
+    private var random: SeededGenerator
+    private var isOn = false
+
+    /// Has its own generator, so that a run without devices is the same as ever.
+    init(seed: UInt64) {
+        random = SeededGenerator(seed: seed ^ 0x6465_7669_6365_7321)
+    }
+
+    /// Decides whether the run has devices.
+    mutating func draw(for scenario: Scenario) {
+        let drawn = random.happens(0.3)
+        isOn = scenario.hasDevices ?? (drawn && scenario.features >= .schedules)
+    }
+
+    /// Lets a task ask for GPUs, licences, both or neither.
+    mutating func equip(_ spec: inout TaskSpec) {
+        guard isOn else { return }
+        for name in [ResourceCounts.gpu, Self.licence] where random.happens(0.2) {
+            spec.resources.counts[name] = UInt32(1 + random.index(below: Self.requestMax))
+        }
+    }
+
+    /// Sets what a starting daemon offers: each time other devices, in another order.
+    mutating func equip(_ configuration: inout NodeConfiguration) {
+        guard isOn else { return }
+        let gpuCount = Self.requestMax + random.index(below: 3)
+        configuration.devices = Array(Self.installed.shuffled(using: &random).prefix(gpuCount))
+        configuration.capacity.counts = ResourceCounts([
+            ResourceCounts.gpu: UInt32(gpuCount),
+            Self.licence: UInt32(Self.requestMax + random.index(below: 3)),
+        ])
+    }
+
+    /// Makes some records unreadable; the runner then reports every device.
+    mutating func damage(_ containers: inout [AdoptedContainer]) {
+        for index in containers.indices
+        where !containers[index].devices.isEmpty && random.happens(0.1) {
+            containers[index].devices = Self.installed
+        }
+    }
+}

@@ -1,0 +1,36 @@
+import Model
+
+/// No device has two holders, and no count is exceeded; judged by the runtime's containers alone.
+extension World {
+    /// Checks a container that the runtime has just been asked to create.
+    func checkDevices(of id: ContainerID, on machine: Machine) {
+        guard let new = machine.runtime[id], !new.counts.isEmpty || !new.devices.isEmpty else {
+            return
+        }
+        counts.deviceAssignments += new.devices.count
+        let wanted = Int(new.counts[ResourceCounts.gpu])
+        if new.devices.count != wanted || Set(new.devices).count != wanted
+            || !new.devices.allSatisfy(machine.offer.devices.contains)
+        {
+            let names = new.devices.map(\.name)
+            checker.fail("\(machine.name) gave \(names) to \(id), for \(wanted) GPUs", at: now)
+        }
+        var used = new.counts
+        for other in machine.runtime.ids where other != id {
+            guard let container = machine.runtime[other] else { continue }
+            if case .ended = container.phase { continue }
+            used = used + container.counts
+            guard let device = container.devices.first(where: new.devices.contains) else {
+                continue
+            }
+            checker.fail(
+                "\(device.name) of \(machine.name) has two holders: \(other) and \(id)", at: now)
+        }
+        // A daemon may have inherited more than it offers, but must not add to that.
+        for name in new.counts.entries.map(\.name) where used[name] > machine.offer.counts[name] {
+            checker.fail(
+                "\(machine.name) exceeds its count of \(name): \(used[name]) of "
+                    + "\(machine.offer.counts[name]) with \(id)", at: now)
+        }
+    }
+}

@@ -1,0 +1,59 @@
+import ControlAPI
+import Model
+import Runner
+import Secrets
+
+/// What `--resource` and `--cdi-dir` set.
+struct ResourceSettings {
+    /// The operator's counts; 0 keeps a node from offering devices that it finds.
+    private(set) var counts: [String: UInt32] = [:]
+    /// Where CDI specs are read; a later folder wins.
+    let cdiFolders: [String]
+
+    /// How many bytes of a node's metadata its labels and resources may take together.
+    static let sizeBytesMax = 384
+    /// What a resource takes there beside its name, at most.
+    private static let entrySizeBytes = 6
+
+    /// Reads the options; a later count of a resource replaces an earlier one.
+    init(_ values: [String: [String]], labels: [String] = []) throws {
+        cdiFolders = values["cdi-dir"] ?? DeviceCatalog.defaultFolders
+        for folder in cdiFolders where !folder.isAbsolutePath {
+            throw StartFailure("--cdi-dir \(folder): expected an absolute path")
+        }
+        for text in values["resource"] ?? [] {
+            do {
+                let (name, count) = try Quantities.resource(text)
+                counts[name] = count
+            } catch {
+                throw StartFailure("--resource: \(error.cause)")
+            }
+        }
+        // GPUs may be found at any later start, which must not fail then.
+        let names = Set(counts.filter { $0.value > 0 }.keys).union([ResourceCounts.gpu])
+        guard names.count <= ResourceCounts.countMax else {
+            throw StartFailure(
+                "--resource: too many resources; the limit is \(ResourceCounts.countMax - 1) "
+                    + "besides gpu")
+        }
+        let sizeBytes =
+            labels.reduce(0) { $0 + $1.utf8.count + 2 }
+            + names.reduce(0) { $0 + $1.utf8.count + Self.entrySizeBytes }
+        guard sizeBytes <= Self.sizeBytesMax else {
+            throw StartFailure(
+                "--resource: the resources and labels take \(sizeBytes) bytes, and the limit is "
+                    + "\(Self.sizeBytesMax); use fewer or shorter ones")
+        }
+    }
+
+    /// Reads the CDI specs, in whatever encoding they were saved.
+    func readCatalog() -> DeviceCatalog {
+        DeviceCatalog(folders: cdiFolders) { path in
+            do throws(TextFile.Failure) {
+                return try TextFile(path: path).lines.map(\.text).joined(separator: "\n")
+            } catch {
+                throw RunnerError("it \(error)")
+            }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+import Model
+
+/// What a container's devices add to its bundle.
+struct DeviceEdits {
+    private(set) var environment: [String] = []
+    private(set) var nodes: [DeviceNode] = []
+    private(set) var mounts: [OCIConfiguration.Mount] = []
+    private(set) var hooks: [CDISpec.Hook] = []
+    private(set) var groups: [UInt32] = []
+    /// The mounts that were left out because the container has no place for them.
+    private(set) var skippedMounts: [String] = []
+
+    /// NVIDIA's hooks that install the driver's libraries in an image.
+    private static let libraryHooks = ["update-ldcache", "enable-cuda-compat"]
+
+    /// Changes nothing.
+    init() {}
+
+    /// Gathers the edits of some devices, after those of their specs, and looks at the host's files.
+    ///
+    /// - Throws: `RunnerError` when the host lacks one, as after an upgrade of the driver.
+    init(for devices: [DeviceCatalog.Entry]) throws(RunnerError) {
+        var files: Set<String> = []
+        for device in devices {
+            do throws(RunnerError) {
+                if files.insert(device.file).inserted { try add(device.spec.edits) }
+                try add(device.edits)
+            } catch {
+                throw RunnerError(
+                    "cannot apply the CDI spec \(device.file): \(error); check the driver, or "
+                        + "generate the spec again and restart the daemon")
+            }
+        }
+        guard !devices.isEmpty else { return }
+        environment.append("MAGPIE_DEVICES=\(devices.map(\.name).joined(separator: ","))")
+    }
+
+    private mutating func add(_ edits: CDISpec.Edits) throws(RunnerError) {
+        environment += edits.environment
+        for node in try edits.nodes.map(DeviceNode.init) {
+            let path = node.description.path
+            if let other = nodes.first(where: { $0.description.path == path }) {
+                guard other.identity == node.identity else {
+                    throw RunnerError("two device nodes have the path \(path)")
+                }
+            } else {
+                nodes.append(node)
+            }
+        }
+        for mount in edits.mounts {
+            guard !mount.isBind || Files.exists(mount.source) else {
+                throw RunnerError("\(mount.source) does not exist")
+            }
+            mounts = mounts.filter { $0.destination != mount.destination } + [mount]
+        }
+        for hook in edits.hooks where !hooks.contains(hook) {
+            // A `startContainer` hook is a program of the container.
+            guard hook.stage == "startContainer" || Files.isExecutable(hook.call.path) else {
+                throw RunnerError("the hook \(hook.call.path) is not an executable file")
+            }
+            hooks.append(hook)
+        }
+        for group in edits.groups where !groups.contains(group) { groups.append(group) }
+    }
+
+    /// The devices' variables override the image's, and the user's override both.
+    func environment(between image: [String], and user: [String]) -> [String] {
+        environment.isEmpty ? image : BundleWriter.merge(image, environment + user)
+    }
+
+    /// Adds the mounts to a root file system, and drops what would write to the host's directories in it.
+    ///
+    /// A task without an image has the host's `/usr` read-only. The driver's libraries and their links
+    /// are there already, and its `/etc` has the host's library cache.
+    mutating func fit(into tree: inout RootTree) {
+        let root = tree
+        func isReadOnly(_ path: String) -> Bool {
+            let resolved = root.resolve(path) ?? []
+            return root.mounts.contains { resolved.starts(with: $0.target) }
+        }
+        // Outer ones first, so that they hide no inner ones.
+        let wanted = mounts.sorted {
+            Files.components($0.destination).count < Files.components($1.destination).count
+        }
+        mounts = []
+        for mount in wanted {
+            let source = mount.isBind ? Files.realPath(mount.source) : nil
+            if isReadOnly(mount.destination) {
+                if source == Files.realPath(mount.destination) { continue }
+                guard root.entry(mount.destination) != nil else {
+                    skippedMounts.append(mount.destination)
+                    continue
+                }
+            }
+            tree.mount(source, at: mount.destination, isReadOnly: mount.options.contains("ro"))
+            mounts.append(mount)
+        }
+        guard !root.mounts.isEmpty else { return }
+        hooks.removeAll { $0.call.args.contains(where: Self.libraryHooks.contains) }
+        hooks = hooks.compactMap { $0.withoutLinks(where: isReadOnly) }
+    }
+}
+
+extension CDISpec.Hook {
+    /// NVIDIA's `create-symlinks --link TARGET::LINK …` without some links; `nil` if none is left.
+    fileprivate func withoutLinks(where isDropped: (_ folder: String) -> Bool) -> Self? {
+        guard call.args.contains("create-symlinks") else { return self }
+        var hook = self
+        hook.call.args = []
+        for word in call.args {
+            let parts = word.split(separator: "::")
+            if parts.count == 2,
+                isDropped(Files.path(Files.components(String(parts[1])).dropLast()))
+            {
+                if hook.call.args.last == "--link" { hook.call.args.removeLast() }
+            } else {
+                hook.call.args.append(word)
+            }
+        }
+        return hook == self || hook.call.args.contains { $0.contains("::") } ? hook : nil
+    }
+}
