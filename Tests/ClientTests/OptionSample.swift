@@ -134,6 +134,22 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --at 2027-01-31T21:00:00.000Z true
                 """#),
         OptionSample(
+            testDescription: "GPUs and a licence",
+            request: #"""
+                {"command":["true"],"resources":["licence=1"],"gpus":2}
+                """#,
+            wire: #"""
+                MQEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHQg8CA2dwdQIHbGljZW5jZQE=
+                """#,
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"gpus":2,"grace_seconds":10,"memory":67108864,\#
+                "network":"none","on_partition":"rerun","pids":4096,"resources":["licence=1"],\#
+                "restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --gpus 2 --resource licence=1 true
+                """#),
+        OptionSample(
             testDescription: "download patterns",
             request: #"""
                 {"command":["true"],"files":{"download":["out/*.csv"]}}

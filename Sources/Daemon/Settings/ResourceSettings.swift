@@ -1,5 +1,6 @@
 import ControlAPI
 import Model
+import NodeIO
 import Runner
 import Secrets
 

@@ -1,0 +1,38 @@
+import ControlAPI
+import Model
+import Testing
+
+@testable import Client
+
+/// `--gpus` and `--resource` set the same counts.
+@Suite struct ResourceOptionTests {
+    private func spec(_ flags: String) throws -> TaskSpec {
+        try RunCommand.parse(flags.split(separator: " ").map(String.init) + ["true"]).spec().spec()
+    }
+
+    @Test(arguments: [
+        "--gpus 2 --resource licence=1", "--resource licence:1 --gpus gpu:2",
+        "--resource gpu=2 --resource licence=1 --resource seat=0",
+        "--resource gpu:2 --gpus count=2 --resource licence=1",
+    ])
+    func `the flags compose, and name no limit`(flags: String) throws {
+        var spec = try spec(flags)
+        #expect(spec.resources.counts == ResourceCounts(["gpu": 2, "licence": 1]))
+        // As a node of the released version stores it.
+        spec.unnamedLimits = []
+        #expect(!spec.asksForLimits)
+    }
+
+    @Test(arguments: [
+        ("--gpus all", "give a number"), ("--gpus a100:2", "--constraint"),
+        ("--gpus 1.5", "not a valid count"), ("--gpus 0 --resource gpu=2", "contradicts"),
+        ("--resource licence", "NAME=COUNT"), ("--resource MATLAB=1", "lower-case"),
+        ("--resource cpu=2", "use --cpus"), ("--resource a=1000000001", "whole number"),
+        ("--resource a=1 --resource a=2", "more than once"),
+        ((1...16).reduce("--gpus 1") { $0 + " --resource r\($1)=1" }, "the limit is 16"),
+    ])
+    func `bad input is refused with advice`(flags: String, advice: String) {
+        let error = #expect(throws: (any Error).self) { try spec(flags) }
+        #expect("\(String(describing: error))".contains(advice))
+    }
+}

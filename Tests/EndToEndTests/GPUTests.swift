@@ -1,0 +1,67 @@
+import Foundation
+import Testing
+
+/// GPUs through real daemons; `/dev/zero` and `/dev/full` stand in for them.
+@Suite(.timeLimit(.minutes(5)), .enabled(if: TestCluster.canRunContainers, "containers need root"))
+struct GPUTests {
+    /// Writes a spec as Windows would; the GPUs get their indices in this order.
+    private func writeSpec(_ gpus: [String], in folder: URL) throws {
+        let devices = gpus.enumerated().map { index, gpu in
+            "- name: '\(index)'\r\n  containerEdits:\r\n    additionalGids: [44]\r\n"
+                + "    deviceNodes: [{path: /dev/gpu-\(gpu), hostPath: /dev/\(gpu)}]\r\n"
+        }
+        let text = "cdiVersion: 0.7.0\r\nkind: example.com/gpu\r\ndevices:\r\n" + devices.joined()
+        try text.data(using: .utf16)?.write(to: folder.appendingPathComponent("gpu.yaml"))
+    }
+
+    @Test func `tasks keep their own GPUs through a crash of the daemon`() async throws {
+        let folder = FileManager.default.temporaryDirectory
+            .appendingPathComponent("magpie-cdi-\(UUID().uuidString)")
+        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(at: folder) }
+        try writeSpec(["zero", "full"], in: folder)
+        try Data("{".utf8).write(to: folder.appendingPathComponent("broken.json"))
+        let options = ["--cdi-dir", folder.path, "--resource", "licence=1"]
+        let doctor = try await Program.run("daemon", ["doctor"] + options).output
+        #expect(doctor.contains("2 offered: example.com/gpu=0, example.com/gpu=1"), "\(doctor)")
+        #expect(doctor.contains("skipped the CDI spec \(folder.path)/broken.json"))
+        try await TestCluster.run(of: 1, options: options) { cluster in
+            let node = cluster.nodes[0]
+            let list = ["sh", "-c", "echo /dev/gpu* $(id -G)"]
+            func submit(_ flags: String...) async throws -> (id: String, warning: String) {
+                let result = try await node.client(["run", "-d"] + flags + ["sleep", "300"])
+                return (result.output.trimmingCharacters(in: .newlines), result.errors)
+            }
+            // It waits for its node, so that it outlasts a slow restart.
+            let holder = try await submit("--gpus", "1", "--on-partition", "wait").id
+            try await eventually("the holder runs") {
+                try await cluster.tasks(seenBy: node).first?.state == "running"
+            }
+            await node.kill()
+            try writeSpec(["full", "zero"], in: folder)
+            try await node.start(["start"])
+            #expect(try await node.client("nodes").output.contains("gpu=1/2,licence=0/1"))
+            let json = try await node.client("nodes", "-o", "json").output.filter {
+                !$0.isWhitespace
+            }
+            #expect(json.contains(#""gpu":{"total":2,"used":1}"#), "\(json)")
+            let inside = try await node.client(["exec", "--user", "7:7", holder] + list)
+            #expect(inside.output == "/dev/gpu-zero 7 44\n", "\(inside.errors)")
+            let chunks = try await node.client(
+                ["run", "--gpus", "1", "--array", "1-4", "--chunk", "2"] + list)
+            #expect(
+                chunks.output.split(separator: "\n").count { $0.hasSuffix("/dev/gpu-full 0 44") }
+                    == 4)
+            #expect(!chunks.output.contains("zero"), "\(chunks.output)")
+            let counted = try await node.client(["run", "--resource", "licence=1"] + list)
+            #expect(counted.output == "/dev/gpu* 0\n")
+            let tooMany = try await submit("--gpus", "3")
+            #expect(tooMany.warning.contains("has only 2 of the resource gpu"))
+            let unknown = try await submit("--resource", "fpga=1").id
+            #expect(try await node.client("why", unknown).output.contains("the resource fpga"))
+            #expect(try await node.client("cancel", holder).code == 0)
+            let both = try await node.client(["run", "--gpus", "2"] + list)
+            #expect(both.output == "/dev/gpu-full /dev/gpu-zero 0 44\n", "\(both.errors)")
+        }
+    }
+}

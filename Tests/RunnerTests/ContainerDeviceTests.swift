@@ -1,0 +1,176 @@
+import Foundation
+import Model
+import Testing
+
+@testable import Runner
+
+/// Real containers with devices of major number 60, which has no driver.
+///
+/// Opening one fails with "No such device" where the cgroup allows it, and "not permitted" elsewhere.
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0 && RunnerBench.hasGroups, "mknod needs root"),
+    .timeLimit(.minutes(5)))
+struct ContainerDeviceTests {
+    private static func gpu(_ name: String) -> Device {
+        Device(resource: "gpu", name: "nvidia.com/gpu=\(name)")
+    }
+
+    /// A spec in the shape that nvidia-ctk writes; its hook fails where the real one would.
+    private static let script = #"""
+        mkdir cdi; mknod -m 666 nvidiactl c 60 255; mknod -m 666 nvidia0 c 60 0
+        mknod -m 660 nvidia1 c 60 1; echo driver >libcuda
+        cat >hook <<EOF
+        #!/bin/sh -e
+        root=\$(sed -n 's/.*"bundle": *"\([^"]*\)".*/\1/p')/rootfs
+        case \$1 in
+        update-ldcache) echo updated >\$root/etc/hooked;;
+        create-symlinks) while shift && [ \$# != 0 ]; do shift; ln -s \${1%::*} \$root\${1#*::}; done;;
+        reset) echo reset >>$PWD/resets;;
+        esac
+        EOF
+        chmod 755 . hook
+        node() { echo "{path: /dev/$1, hostPath: $PWD/$1}"; }
+        hook() { echo "{hookName: $1, path: $PWD/hook, args: [nvidia-cdi-hook, $2]}"; }
+        cat >cdi/nvidia.yaml <<EOF
+        ---
+        cdiVersion: 0.7.0
+        containerEdits:
+          deviceNodes: [$(node nvidiactl)]
+          env: [NVIDIA_VISIBLE_DEVICES=void]
+          hooks:
+          - $(hook createContainer 'create-symlinks, --link, "a::/usr/lib/libcuda.so", --link, "b::/dev/by-path"')
+          - $(hook createContainer update-ldcache)
+          mounts:
+          - {hostPath: $PWD/libcuda, containerPath: /usr/lib/libcuda.so.9, options: [ro, nosuid, nodev, rbind, rprivate]}
+          - {hostPath: $PWD/libcuda, containerPath: /opt/firmware, options: [ro, bind]}
+          - {hostPath: /usr/bin/env, containerPath: /usr/bin/env, options: [ro, bind]}
+        devices:
+        - {name: "0", containerEdits: {deviceNodes: [$(node nvidia0)]}}
+        - name: "1"
+          containerEdits:
+            {deviceNodes: [$(node nvidia1)], additionalGids: [0, 44], hooks: [$(hook poststop reset)]}
+        - {name: GPU-a, containerEdits: {deviceNodes: [$(node nvidia0)]}}
+        - {name: GPU-b, containerEdits: {deviceNodes: [$(node nvidia1)]}}
+        - {name: all, containerEdits: {deviceNodes: [$(node nvidia0), $(node nvidia1)]}}
+        kind: nvidia.com/gpu
+        EOF
+        """#
+
+    private func withGPUs(_ body: (RunnerBench, _ folder: String) async throws -> Void) async throws
+    {
+        let folder = try TemporaryFolder()
+        let made = try Spawner.run("/bin/sh", ["-ec", "cd '\(folder.path)'\n\(Self.script)"])
+        try #require(made.code == 0, "\(made.output)")
+        try await RunnerBench.run(with: {
+            let catalog = DeviceCatalog(folders: [folder.path + "/cdi"]) { Files.text($0) ?? "" }
+            $0.devices = DeviceInventory(catalog, counts: [:])
+            $0.capabilitiesAllowed = ["CAP_MKNOD"]
+        }) { try await body($0, folder.path) }
+    }
+
+    /// Creates a container with GPUs, and starts it if that has worked.
+    private func start(_ spec: TaskSpec, _ gpus: [String], on bench: RunnerBench) async throws
+        -> ContainerID
+    {
+        let id = bench.newID()
+        bench.runner.perform(id, .create(spec, devices: gpus.map(Self.gpu)))
+        bench.runner.perform(id, .start)
+        try await bench.await(id) { $0 == .started || $0.isEnd }
+        return id
+    }
+
+    @Test func `a task has its own devices and their edits, and no others`() async throws {
+        let report = #"""
+            cd /dev; mknod other c 60 1 2>&-
+            for node in nvidia* other; do
+                case $(cat $node 2>&1) in *'No such device'*) echo $node;; *permitted*) echo -$node;; esac
+            done
+            echo $NVIDIA_VISIBLE_DEVICES $CUDA_VISIBLE_DEVICES $(id -G) $(readlink by-path /usr/lib/libcuda.so)
+            cat /opt/firmware /usr/lib/libcuda.so.9 /etc/hooked 2>&-; test -w /opt || echo closed
+            """#
+        try await withGPUs { bench, folder in
+            let plain = TaskSpec(command: ["sh", "-c", report])
+            var (mknod, user, userns) = (plain, plain, plain)
+            mknod.options.capabilitiesAdded = ["CAP_MKNOD"]
+            user.options.user = "1234:1234"
+            userns.options.hasUserNamespace = true
+            // An image whose own `/usr/lib` is writable.
+            var image = try await bench.inImage(plain, #","Env":["NVIDIA_VISIBLE_DEVICES=all"]"#)
+            image.volumes = ["bin", "lib64", "lib/x86_64-linux-gnu", "lib/aarch64-linux-gnu"]
+                .map { VolumeMount(source: "/usr/\($0)", target: "/usr/\($0)", isReadOnly: true) }
+                .filter { Files.isDirectory($0.source) }
+            image.options.isRootReadOnly = true
+            let rows: [(TaskSpec, [String], String)] = [
+                (mknod, [], "-other 0"),
+                (mknod, ["0"], "nvidia0 nvidiactl -other void 0 b driver"),
+                (user, ["1"], "nvidia1 nvidiactl void 1234 44 b driver closed"),
+                (userns, ["0"], "nvidia0 nvidiactl void 0 b driver"),
+                (
+                    image, ["0", "1"],
+                    "nvidia0 nvidia1 nvidiactl void 0 44 b a driver driver updated closed"
+                ),
+            ]
+            for (spec, gpus, expected) in rows {
+                let id = try await start(spec, gpus, on: bench)
+                let end = try await bench.end(of: id)
+                let output = String(decoding: await bench.log(id).flatMap(\.bytes), as: UTF8.self)
+                let words = output.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+                #expect(words == expected, "\(end)")
+                let isNoted = bench.notes(of: id).joined().contains("/usr/lib/libcuda.so.9")
+                #expect(isNoted == (spec.rootfs == .host && !gpus.isEmpty))
+            }
+            // Before any container was removed.
+            #expect(Files.text(folder + "/resets") == "reset\nreset")
+        }
+    }
+
+    @Test func `a device stays taken across restarts, until its last process is gone`() async throws
+    {
+        try await withGPUs { bench, folder in
+            func isDeclined(_ gpu: String) async throws -> Bool {
+                let id = try await start(TaskSpec(command: ["true"]), [gpu], on: bench)
+                defer { bench.runner.perform(id, .remove) }
+                if case .declined = try await bench.end(of: id) { return true }
+                return false
+            }
+            let holder = bench.newID()
+            let paths = bench.paths(holder)
+            bench.runner.perform(
+                holder, .create(TaskSpec(command: ["true"]), devices: [Self.gpu("0")]))
+            try await bench.await(holder) { $0 == .created }
+            func restart() throws -> [Device]? {
+                try bench.restart()
+                return bench.runner.recover().first { $0.id == holder }?.devices
+            }
+            // The driver now lists the GPUs in the other order.
+            let file = folder + "/cdi/nvidia.yaml"
+            let swapped = try #require(Files.text(file)).replacing(#""0""#, with: "x")
+                .replacing(#""1""#, with: "0").replacing("name: x", with: "name: 1")
+            try Files.write(Array(swapped.utf8), to: file)
+            let record = try #require(Files.read(paths.deviceFile))
+            try Files.write([0], to: paths.deviceFile)
+            #expect(try restart()?.sorted() == [Self.gpu("0"), Self.gpu("1")])
+            try Files.write(record, to: paths.deviceFile)
+            #expect(try restart() == [Self.gpu("1")])
+            #expect(try await isDeclined("1"))
+            #expect(try await !isDeclined("0"))
+            // A process in the container's cgroup that survives the kill, as one does in a hung driver.
+            let survivor = try Spawner.spawn(
+                "/bin/sleep", ["300"], directory: nil, output: -1, inherited: -1, environment: [])
+            defer {
+                kill(survivor, SIGKILL)
+                _ = Spawner.wait(for: survivor)
+            }
+            let hierarchy = Cgroups.root + (bench.runner.cgroups.isUnified ? "" : "/pids")
+            try Files.write(
+                Array("\(survivor)".utf8), to: "\(hierarchy)\(paths.group)/cgroup.procs")
+            bench.runner.perform(holder, .kill)
+            _ = try await bench.end(of: holder)
+            bench.runner.perform(holder, .remove)
+            #expect(try await isDeclined("1"))
+            kill(survivor, SIGKILL)
+            try await bench.eventually("the holder is removed") { !Files.exists(paths.bundle) }
+            #expect(try await !isDeclined("1"))
+        }
+    }
+}

@@ -1,0 +1,34 @@
+import Cluster
+import SimulationHarness
+import Testing
+
+/// Devices and counts under all faults.
+@Suite struct DeviceSafetyTests {
+    private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
+        var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)
+        scenario.hasDevices = true
+        scenario.longTaskShare = 0.6
+        scenario.mutation = mutation.map(Mutation.node)
+        return World.run(scenario)
+    }
+
+    @Test(arguments: 0..<3 as Range<UInt64>)
+    func `no device has two holders, and no count is exceeded`(seed: UInt64) {
+        let report = run(seed: seed)
+        #expect(report.violation == nil)
+        #expect(report.counts.deviceAssignments > 0)
+    }
+
+    @Test(arguments: [
+        (NodeMutation.forgetsInheritedDevices, "has two holders"),
+        (.forgetsInheritedCounts, "exceeds its count of licence"),
+    ])
+    func `a daemon that forgets what it has inherited is noticed`(
+        mutation: NodeMutation, finding: String
+    ) {
+        let violations = (0..<100 as Range<UInt64>).lazy.compactMap {
+            run(seed: $0, mutation: mutation).violation
+        }
+        #expect(violations.first { _ in true }?.message.contains(finding) == true)
+    }
+}
