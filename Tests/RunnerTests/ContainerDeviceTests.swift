@@ -22,6 +22,7 @@ struct ContainerDeviceTests {
         cat >hook <<EOF
         #!/bin/sh -e
         root=\$(sed -n 's/.*"bundle": *"\([^"]*\)".*/\1/p')/rootfs
+        [ -z "\$MAGPIE_TASK_ID" ]
         case \$1 in
         update-ldcache) echo updated >\$root/etc/hooked;;
         create-symlinks) while shift && [ \$# != 0 ]; do shift; ln -s \${1%::*} \$root\${1#*::}; done;;
@@ -121,6 +122,12 @@ struct ContainerDeviceTests {
             }
             // Before any container was removed.
             #expect(Files.text(folder + "/resets") == "reset\nreset")
+            // A broken driver is the node's fault, not the task's.
+            try Files.write(
+                Array("#!/bin/sh\necho no driver >&2; exit 1".utf8), to: folder + "/hook")
+            let end = try await bench.end(of: start(plain, ["0"], on: bench))
+            guard case .declined(let reason) = end else { throw RunnerError("\(end)") }
+            #expect(reason.contains("no driver") && !reason.contains("{"), "\(reason)")
         }
     }
 

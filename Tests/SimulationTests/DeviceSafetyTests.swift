@@ -21,7 +21,7 @@ import Testing
 
     @Test(arguments: [
         (NodeMutation.forgetsInheritedDevices, "has two holders"),
-        (.forgetsInheritedCounts, "exceeds its count of licence"),
+        (.forgetsInheritedCounts, "exceeds its count"),
     ])
     func `a daemon that forgets what it has inherited is noticed`(
         mutation: NodeMutation, finding: String

@@ -69,6 +69,8 @@ struct ContainerPaths: Sendable {
     var sandboxFile: String { "\(bundle)/sandbox" }
     /// The container's `DeviceRecord`, if it has devices.
     var deviceFile: String { "\(bundle)/devices" }
+    /// Where crun puts the error output of the devices' hooks.
+    var hookLog: String { "\(bundle)/hooks.err" }
     /// Where the runtime writes its own warnings and errors, apart from the program's output.
     var runtimeLog: String { "\(bundle)/runtime.log" }
     /// The number of the project that limits the writable layer, if one does.

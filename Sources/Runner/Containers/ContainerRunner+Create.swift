@@ -79,6 +79,7 @@ extension ContainerRunner {
             destroy(paths)
             return end(id, .declined(ContainerRunner.memoryInUse))
         } catch let failure as ContainerFailure {
+            if let reason = hookFailure(in: failure, paths) { return end(id, .declined(reason)) }
             return failUnlessHindered(id, failure)
         } catch {
             return end(id, .vanished("could not create the container: \(error)"))

@@ -163,7 +163,10 @@ extension ContainerRunner {
 
     /// Tells a command that can't be run from a runtime that can't run it.
     static func runtimeFailure(_ output: String, _ operation: String) -> ContainerFailure {
-        let text = output.split(separator: "\n").last.map(String.init) ?? "no reason given"
+        let line = output.split(separator: "\n").last.map(String.init) ?? "no reason given"
+        // Inside the container's namespaces crun writes its log entries to standard error.
+        let entry = (try? JSONSerialization.jsonObject(with: Data(line.utf8))) as? [String: Any]
+        let text = entry?["msg"] as? String ?? line
         if text.contains("executable file") && text.contains("not found") {
             return ContainerFailure(code: 127, message: text)
         }

@@ -22,7 +22,9 @@ extension BundleWriter {
     }
 
     /// Adds device nodes, their cgroup rules, groups and hooks.
-    func addDevices(of plan: ContainerPlan, to document: inout OCIConfiguration) {
+    func addDevices(
+        of plan: ContainerPlan, _ paths: ContainerPaths, to document: inout OCIConfiguration
+    ) {
         let devices = plan.devices
         guard !devices.nodes.isEmpty else { return }
         if !hasUserNamespace(plan) {
@@ -42,7 +44,13 @@ extension BundleWriter {
         }
         let own = document.process.user.additionalGids
         document.process.user.additionalGids += deviceGroups(plan).filter { !own.contains($0) }
-        var hooks = Dictionary(grouping: devices.hooks, by: \.stage).mapValues { $0.map(\.call) }
+        addHooks(devices.hooks, paths, to: &document)
+    }
+
+    private func addHooks(
+        _ list: [CDISpec.Hook], _ paths: ContainerPaths, to document: inout OCIConfiguration
+    ) {
+        var hooks = Dictionary(grouping: list, by: \.stage).mapValues { $0.map(\.call) }
         // crun makes the root read-only before these hooks, which write to it: so a last hook does that.
         if document.root.readonly, hooks["createContainer"] != nil, !configuration.isRunc,
             let mount = Programs.locate("mount", in: ["/usr/bin", "/bin"])
@@ -51,7 +59,16 @@ extension BundleWriter {
             let arguments = ["mount", "-n", "-o", "remount,bind,ro", document.root.path]
             hooks["createContainer"]?.append(.init(path: mount, args: arguments, env: []))
         }
-        document.hooks = hooks.isEmpty ? nil : hooks
+        guard !hooks.isEmpty else { return }
+        // A hook without variables would inherit the task's, such as LD_PRELOAD (CVE-2025-23266).
+        document.hooks = hooks.mapValues { calls in
+            calls.map { call in
+                var call = call
+                call.env = BundleWriter.merge(["PATH=\(BundleWriter.path)"], call.env)
+                return call
+            }
+        }
+        document.annotations["run.oci.hooks.stderr"] = paths.hookLog
     }
 
     /// The devices' groups that exist in the container's user namespace.

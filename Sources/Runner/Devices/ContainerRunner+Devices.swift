@@ -52,6 +52,18 @@ extension ContainerRunner {
         try record.write(to: paths)
     }
 
+    /// Why a device's hook kept a container from being made; `nil` for any other failure.
+    ///
+    /// The container is then declined: a node with a broken driver must not fail the whole queue.
+    func hookFailure(in failure: ContainerFailure, _ paths: ContainerPaths) -> String? {
+        // The words of crun, and of runc.
+        guard entry(paths.id)?.devices != nil, failure.code != 127,
+            failure.message.contains("executing hook") || failure.message.contains("hook #")
+        else { return nil }
+        let output = Files.text(paths.hookLog)?.split(separator: "\n").last
+        return failure.message + (output.map { ": \($0)" } ?? "")
+    }
+
     /// Takes over the assignment of an earlier daemon; returns the devices by their present names.
     func adoptDevices(of id: ContainerID) -> [Device] {
         let paths = ContainerPaths(id, configuration)
