@@ -74,6 +74,7 @@ struct ScenarioOptions: ParsableArguments {
         if profile != .local { scenario.livenessLimit = .seconds(900) }
         scenario.longTaskShare = longTaskShare
         scenario.hasTimedWork = true
+        scenario.deviceChance = 0.3
         scenario.signatures = signatures
         scenario.mutation = mutation
         scenario.hasGuard = !unguarded

@@ -6,7 +6,7 @@ import Testing
 @Suite struct DeviceSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)
-        scenario.hasDevices = true
+        scenario.deviceChance = 1
         scenario.longTaskShare = 0.6
         scenario.mutation = mutation.map(Mutation.node)
         return World.run(scenario)

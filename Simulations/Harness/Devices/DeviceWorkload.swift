@@ -21,8 +21,7 @@ struct DeviceWorkload {
 
     /// Decides whether the run has devices.
     mutating func draw(for scenario: Scenario) {
-        let drawn = random.happens(0.3)
-        isOn = scenario.hasDevices ?? (drawn && scenario.features >= .schedules)
+        isOn = random.happens(scenario.deviceChance)
     }
 
     /// Lets a task ask for GPUs, licences, both or neither.

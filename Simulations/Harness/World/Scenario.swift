@@ -61,8 +61,8 @@ package struct Scenario: Sendable {
     package var hasHugeArray: Bool?
     /// Whether there are schedules and start times; `FaultKind.skew` then also makes clocks jump.
     package var hasTimedWork = false
-    /// Whether nodes have GPUs and licences that tasks ask for; `nil` draws it.
-    package var hasDevices: Bool?
+    /// How likely it is that nodes have GPUs and licences that tasks ask for, 0…1.
+    package var deviceChance = 0.0
     /// A rule that is broken on purpose.
     package var mutation: Mutation?
     /// Which signatures packets carry.
