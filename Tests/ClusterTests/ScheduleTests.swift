@@ -179,6 +179,25 @@ import Testing
         #expect(cluster.add(spec, at: 1)?.copies == 3)
     }
 
+    /// Node 2 is the first to take it in, and is down when the first run is due.
+    @Test func `of two starts the earlier counts, and its skip spares the runs of the later`()
+        throws
+    {
+        let cluster = try FileCluster(3, isReadable: true)
+        cluster.loses = { sender, _, packet in sender == 2 && packet.hasPrefix("table") }
+        let spec = FileCluster.scheduled("* * * * *", .allow)
+        cluster.add(spec, at: 2)
+        cluster.stop(2)
+        cluster.jump(to: 2)
+        cluster.add(spec)
+        for minute: Int64 in 3...4 { cluster.jump(to: minute) }
+        cluster.loses = nil
+        try cluster.start(2)
+        cluster.run(for: .seconds(20))
+        #expect(cluster.startedMinutes == [3, 4])
+        #expect(try cluster.skips() == [1: RunSkip(.missed, count: 2)])
+    }
+
     /// Only node 2 can run the schedule, and it learns nothing but what the lock answers.
     @Test(arguments: [(nil, false), (nil, true), (NodeMutation.removesScheduleOnFlag, false)])
     func `a stale node starts no run of a removed schedule`(

@@ -1,3 +1,4 @@
+import CRDT
 import Cron
 import Model
 
@@ -37,7 +38,9 @@ struct RunRules {
 
     /// The verdict on a scheduled run.
     func verdict(of run: TaskRecord, due: LocalMinute, mutation: NodeMutation?) -> RunVerdict {
-        if isRemoved { return .skip(RunSkip(.removed)) }
+        if isRemoved {
+            return .skip(gap(from: run).map { RunSkip(.missed, count: $0) } ?? RunSkip(.removed))
+        }
         guard let zone, let time, zone.instant(of: due) <= time else {
             return mutation.isOn(.trustsRunRows) ? .start : .wait(obstacle ?? "it is not due yet")
         }
@@ -93,13 +96,17 @@ struct RunRules {
             }
     }
 
-    /// A skip that ends before the next run with a record.
-    ///
-    /// There is one only if two nodes took in the schedule, each with its own start.
     private func skip(_ cause: RunSkip.Cause, count: UInt64, from run: TaskRecord) -> RunVerdict {
+        .skip(RunSkip(cause, count: min(count, gap(from: run) ?? count)))
+    }
+
+    /// How many runs a skip may cover before it meets one that has a record or was collected.
+    ///
+    /// An open run has such a successor only if two nodes took in the schedule, each with its own start.
+    private func gap(from run: TaskRecord) -> UInt64? {
+        let recorded = table.runs(of: schedule.id).filter { $0.due != nil }.map(\.birth.sequence)
+        let collected = table.collected.intervals(of: calendar.names.origin).map(\.lowerBound)
         let first = run.birth.sequence
-        let distances = table.runs(of: schedule.id)
-            .filter { $0.due != nil && $0.birth.sequence > first }.map { $0.birth.sequence - first }
-        return .skip(RunSkip(cause, count: distances.reduce(count, min)))
+        return (recorded + collected).filter { $0 > first }.min().map { $0 - first }
     }
 }

@@ -166,15 +166,15 @@ extension TaskRecord.Content {
         updatePrints(isRestNew: isRestNew)
     }
 
-    /// Write-once: of two that differ, everybody keeps the one whose bytes are smaller, and the
+    /// Write-once: of two that differ, everybody keeps the one that precedes the other, and the
     /// births of both.
     private mutating func join(
         _ theirs: Box<TaskRecord.Submission>, _ taken: inout TaskRecord.Taken
     ) -> Bool {
         let isBirthNew = join(birth: theirs.content.birth, &taken)
-        guard theirs != submission,
-            theirs.content.encoded.lexicographicallyPrecedes(submission.content.encoded)
-        else { return isBirthNew }
+        guard theirs != submission, theirs.content.precedes(submission.content) else {
+            return isBirthNew
+        }
         taken.replacedSubmission = submission
         submission = theirs
         folded = folded.fitted(to: theirs.content.spec)
@@ -244,5 +244,16 @@ extension TaskRecord.Content {
         rest.folded = folded
         rest.boxedPause = pause
         return Fingerprint.of(rest.contentBytes)
+    }
+}
+
+extension TaskRecord.Submission {
+    /// Orders by bytes; but a schedule with an earlier start comes first, since its client may have
+    /// been promised the runs in between.
+    fileprivate func precedes(_ other: TaskRecord.Submission) -> Bool {
+        let start = spec.schedule?.start.value ?? .max
+        let otherStart = other.spec.schedule?.start.value ?? .max
+        guard start == otherStart else { return start < otherStart }
+        return encoded.lexicographicallyPrecedes(other.encoded)
     }
 }
