@@ -49,6 +49,9 @@ struct ScenarioOptions: ParsableArguments {
     @Flag(help: "Inject a bug: containers keep running after their guard process dies.")
     var unguarded = false
 
+    @Flag(help: "Leave out schedules, start times and jumps of wall clocks.")
+    var untimed = false
+
     func validate() throws {
         guard nodes.isWithinBounds else {
             throw ValidationError("--nodes must be between 1 and 200")
@@ -73,8 +76,8 @@ struct ScenarioOptions: ParsableArguments {
         scenario.safetyPhase = span.map { .seconds($0) } ?? .seconds(30) * scenario.absenceScale
         if profile != .local { scenario.livenessLimit = .seconds(900) }
         scenario.longTaskShare = longTaskShare
-        scenario.hasTimedWork = true
         scenario.deviceChance = 0.3
+        scenario.hasTimedWork = !untimed
         scenario.signatures = signatures
         scenario.mutation = mutation
         scenario.hasGuard = !unguarded
@@ -90,6 +93,7 @@ struct ScenarioOptions: ParsableArguments {
         if signatures != .simulated { words.append("--signatures \(signatures.rawValue)") }
         if let mutation { words.append("--mutation \(mutation.name)") }
         if unguarded { words.append("--unguarded") }
+        if untimed { words.append("--untimed") }
         return words.joined(separator: " ") + " "
     }
 

@@ -151,6 +151,9 @@ enum Description {
                 + "\(spec.restart), \(spec.onPartition), ack \(ack)"
                 + (spec.files.map { ", inputs \($0.inputs?.digest.short ?? "none")" } ?? "")
                 + role(of: spec)
+        case .schedule(.add(let spec, let id, _, _)):
+            "add schedule \(id.map(\.description) ?? "") \(spec.command.joined(separator: " ")), "
+                + (spec.schedule.map { "\($0.cron), \($0.overlap)" } ?? "")
         case .join: "join"
         case .rotateKey: "rotate key"
         default: "\(request)"

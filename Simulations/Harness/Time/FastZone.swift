@@ -1,7 +1,7 @@
 import Cron
 import Model
 
-/// A time zone whose clocks are put forward by a minute every few seconds.
+/// A time zone whose clocks are put forward by a minute every second or two.
 ///
 /// Cron counts in minutes, and faults last half of one. In this zone a schedule has many runs in that
 /// time, while wall clocks keep their true rate. It also skips an hour once, and repeats minutes once.

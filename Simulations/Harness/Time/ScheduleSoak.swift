@@ -1,6 +1,5 @@
 import Cluster
 import Cron
-import Lock
 import Model
 
 /// Goes through every run of a per-minute schedule, and measures what nodes keep.
@@ -12,11 +11,13 @@ package struct ScheduleSoak {
     package typealias Sizes = [(name: String, size: Int)]
 
     /// How often sizes are measured in each part; the lock's log grows and is compacted in turns.
-    private static let samplesPerPart = 4
+    private static let samplesPerPart = 16
+    /// How many more values a component may hold for messages that happen to be under way.
+    private static let valuesMargin = 200
     /// How long a run may take.
     private static let runTimeMax: Duration = .seconds(10)
-    /// Instead of a week, and instead of an hour: about as many runs end in these times.
-    private static let retention: Duration = .seconds(1_000)
+    /// Instead of a week and an hour, and short enough for a brief check to reach a steady state.
+    private static let retention: Duration = .seconds(30)
     private static let keptAtLeast: Duration = .seconds(6)
 
     private let world: World
@@ -25,10 +26,9 @@ package struct ScheduleSoak {
     private var runCount = 0
 
     /// Forms a cluster without faults, and adds the schedule.
-    package init(nodeCount: Int, mutation: Mutation? = nil) {
+    package init(nodeCount: Int) {
         var scenario = Scenario(seed: 1, nodeCount: nodeCount, taskCount: 0)
         scenario.faultKinds = []
-        scenario.mutation = mutation
         world = World(scenario)
         world.isStudy = true
         world.clients.retention = ScheduleSoak.retention
@@ -45,27 +45,34 @@ package struct ScheduleSoak {
     ///
     /// - Throws: When a run does not start exactly once and complete, or a size is clearly larger in
     ///   the second half than in the first. Steady growth would double it.
-    package mutating func check(runCount total: Int, report: (Int, Sizes) -> Void) throws(Violation)
+    package mutating func check(runCount total: Int, report: (Int, Sizes) -> Void)
+        throws(Violation)
     {
-        var parts: [Sizes] = []
-        for _ in 0..<10 {
-            var largest = sizes.map { (name: $0.name, size: 0) }
+        var halves: [[String: Int]] = [[:], [:]]
+        for part in 0..<10 {
+            var largest: [String: Int] = [:]
             for _ in 0..<ScheduleSoak.samplesPerPart {
                 try run(count: total / 10 / ScheduleSoak.samplesPerPart)
-                largest = zip(largest, sizes).map { ($0.name, max($0.size, $1.size)) }
+                for machine in world.machines {
+                    largest.merge(StateSize.stored(on: machine), uniquingKeysWith: max)
+                }
             }
-            parts.append(largest)
-            report(runCount, largest)
+            var components: [String: Int] = [:]
+            for machine in world.machines {
+                components.merge(StateSize.inMemory(on: machine), uniquingKeysWith: max)
+            }
+            largest["values in memory"] = components.values.reduce(0, +)
+            report(runCount, largest.sorted { $0.key < $1.key }.map { ($0.key, $0.value) })
+            halves[part / 5].merge(
+                largest.merging(components, uniquingKeysWith: max), uniquingKeysWith: max)
         }
-        for (index, (name, _)) in parts[0].enumerated() {
-            let (first, second) = (
-                parts[..<5].map { $0[index].size }, parts[5...].map { $0[index].size }
-            )
-            guard let before = first.max(), let after = second.max(),
-                after > before + before / 4 + 2
-            else { continue }
-            throw Violation(message: "\(name) grew from \(before) to \(after)", time: world.now)
+        let growth = halves[1].sorted { $0.key < $1.key }.compactMap { name, after in
+            let before = halves[0][name] ?? 0
+            let margin = before / 4 + (name.hasPrefix("values") ? ScheduleSoak.valuesMargin : 1)
+            return after > before + margin ? "\(name) grew from \(before) to \(after)" : nil
         }
+        guard !growth.isEmpty else { return }
+        throw Violation(message: growth.joined(separator: "; "), time: world.now)
     }
 
     private mutating func run(count: Int) throws(Violation) {
@@ -83,24 +90,6 @@ package struct ScheduleSoak {
         }
     }
 
-    /// What the nodes keep at this moment.
-    private var sizes: Sizes {
-        func largest(_ size: (Machine, RunningNode) -> Int) -> Int {
-            world.machines.map { machine in machine.node.map { size(machine, $0) } ?? 0 }.max() ?? 0
-        }
-        return [
-            ("table bytes", largest { $1.tableBytes().count }),
-            ("lock bytes", largest { $1.lockState.bytes.count }),
-            ("collected intervals", largest { $1.lockReplica.collectedIntervalCount }),
-            (
-                "disk bytes",
-                largest { machine, _ in ScheduleSoak.sizeBytes(of: machine.disk.image) }
-            ),
-            ("logs", largest { machine, _ in machine.logs.count + machine.logCopies.count }),
-            ("values in memory", largest { $1.ask { ScheduleSoak.valueCount(in: $0) } }),
-        ]
-    }
-
     private mutating func finish(_ run: TaskID) throws(Violation) {
         let end = world.now + ScheduleSoak.runTimeMax.nanoseconds
         while world.checker.violation == nil, world.now < end,
@@ -116,15 +105,5 @@ package struct ScheduleSoak {
         if let violation = world.checker.violation { throw violation }
         // The simulator's own records would take gigabytes.
         (world.checker, world.log) = (Checker(), StudyLog())
-    }
-
-    private static func sizeBytes(of image: DurableImage) -> Int {
-        DurableSpace.allCases.flatMap { image[$0] }.reduce(0) { $0 + $1.key.count + $1.value.count }
-    }
-
-    /// Counts by reflection, so that no component's state is left out.
-    private static func valueCount(in value: Any) -> Int {
-        if value is [UInt8] || value is Wide128 { return 1 }
-        return Mirror(reflecting: value).children.reduce(1) { $0 + valueCount(in: $1.value) }
     }
 }

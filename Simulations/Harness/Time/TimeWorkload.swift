@@ -77,10 +77,10 @@ struct TimeWorkload {
     mutating func drawSchedule(_ zone: FastZone, from start: Int64, span: Duration)
         -> ScheduleLedger
     {
-        let interval = pick([1, 1, 1, 2, 3, 6] as [Int64])
+        let interval = pick([1, 1, 1, 2, 3, 10] as [Int64])
         var spec = TaskSpec(
             command: [
-                "sleep", "\(pick([0.1, 0.6, 2.5]) * random.fraction() * zone.period.seconds)",
+                "sleep", "\(pick([0.2, 1, 4]) * random.fraction() * zone.period.seconds)",
             ]
                 + (random.happens(0.15) ? ["3"] : []))
         spec.name = "schedule-\(schedules.count)"
@@ -88,10 +88,11 @@ struct TimeWorkload {
         if random.happens(0.3) { spec.restart = .never }
         spec.schedule = ScheduleSpec(
             cron: "*/\(interval) * * * *", zone: FastZone.name, overlap: pick([.forbid, .allow]),
-            deadline: interval == 6 ? .seconds(10) : nil)
-        var ledger = ScheduleLedger(id: drawID(at: start), spec: spec, interval: interval)
+            deadline: interval == 10 ? .seconds(10) : nil)
         func time(_ share: Double) -> Int64 { start + (span * share).nanoseconds }
-        ledger.addAt = time(0.2 * random.fraction())
+        let addAt = time(0.2 * random.fraction())
+        var ledger = ScheduleLedger(id: drawID(at: addAt), spec: spec, interval: interval)
+        ledger.addAt = addAt
         if random.happens(0.4) {
             let begin = 0.2 + 0.4 * random.fraction()
             ledger.pause = time(begin)..<time(begin + 0.4 * random.fraction())

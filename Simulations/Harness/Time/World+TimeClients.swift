@@ -16,9 +16,9 @@ extension World {
         let (span, scale) = (scenario.safetyPhase, scenario.absenceScale)
         let zone = FastZone(
             from: trueTime, span: span + scenario.livenessLimit, early: span,
-            periodMin: .seconds(2) * scale, using: &timed.random)
+            periodMin: .seconds(1) * scale, using: &timed.random)
         timed.zone = zone
-        for number in 0..<2 + timed.random.index(below: 3) {
+        for number in 0..<3 + timed.random.index(below: 3) {
             let schedule = timed.drawSchedule(zone, from: now, span: span)
             timed.schedules.append(schedule)
             queue.insert(.time(.tend(number)), at: schedule.addAt)

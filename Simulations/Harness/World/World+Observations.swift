@@ -76,9 +76,10 @@ extension World {
     /// The first node that collects a task has kept it for as long as the history's limits say.
     private func checkCollection(of task: TaskID, by machine: Machine) {
         guard !checker.isCollected(task) else { return }
-        switch historyChecker.judge(
-            task, retention: clients.retention, cap: clients.historyCap, at: now)
-        {
+        var cap = clients.historyCap
+        // A schedule's runs get only a share of the history.
+        if timed.runs[task] != nil { cap?.countMax = 0 }
+        switch historyChecker.judge(task, retention: clients.retention, cap: cap, at: now) {
         case .early: checker.fail("\(machine.name) collected task \(task) too early", at: now)
         case .cut: count(.taskCutFromHistory)
         case .expired, nil: break

@@ -19,6 +19,9 @@ extension RunningNode {
         }
     }
 
+    /// How many collected tasks the task table remembers by their IDs; the lock remembers as many.
+    package var recentlyCollectedCount: Int { ask { $0.table.collectedTasks.count } }
+
     /// The births of one origin that the task table has collected.
     package func collectedBirths(of origin: BootID) -> [ClosedRange<UInt64>] {
         ask { $0.table.collected.intervals(of: origin.value) }

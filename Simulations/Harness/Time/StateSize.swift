@@ -1,0 +1,39 @@
+import Cluster
+import Lock
+import Model
+import Raft
+
+/// Measures what a machine keeps, by name.
+///
+/// The IDs in `CollectedTasks` are left out: that ring has a fixed bound, but fills only after 65,536 tasks.
+enum StateSize {
+    private static let idSizeBytes = 16
+
+    /// The sizes of the replicated state and of the disk.
+    static func stored(on machine: Machine) -> [String: Int] {
+        guard let node = machine.node else { return [:] }
+        let image = machine.disk.image
+        let rows = DurableSpace.allCases.flatMap { image[$0] }
+        let ringBytes = idSizeBytes * node.recentlyCollectedCount
+        return [
+            "table bytes": node.tableBytes().count,
+            "lock bytes": node.lockState.bytes.count - ringBytes,
+            "collected intervals": node.lockReplica.collectedIntervalCount,
+            "disk bytes": rows.reduce(0) { $0 + $1.key.count + $1.value.count } - ringBytes,
+        ]
+    }
+
+    /// How many values each part of the node holds, counted by reflection so that none is left out.
+    static func inMemory(on machine: Machine) -> [String: Int] {
+        guard let parts = machine.node?.ask({ Mirror(reflecting: $0).children }) else { return [:] }
+        let counts = parts.map { ("values in \($0.label ?? "")", valueCount(in: $0.value)) }
+        return Dictionary(counts, uniquingKeysWith: +)
+    }
+
+    /// Raft's log grows and is compacted in turns; the disk shows it.
+    private static func valueCount(in value: Any) -> Int {
+        let leaves: [Any.Type] = [[UInt8].self, Wide128.self, CollectedTasks.self, RaftEngine.self]
+        if leaves.contains(where: { $0 == type(of: value) }) { return 1 }
+        return Mirror(reflecting: value).children.reduce(1) { $0 + valueCount(in: $1.value) }
+    }
+}
