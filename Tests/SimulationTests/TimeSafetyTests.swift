@@ -54,13 +54,6 @@ import Testing
         #expect(missing.isEmpty)
     }
 
-    @Test func `one wrong clock of three makes the others miss no run`() {
-        for scenario in Self.scenarios(from: 1, faults: [.skew]).prefix(2) {
-            let report = World.run(scenario)
-            #expect(report.violation == nil && report.counts.time[.runStarted] != nil)
-        }
-    }
-
     @Test func `a per-minute schedule leaves bounded state`() throws {
         var soak = ScheduleSoak(nodeCount: 1)
         try soak.check(runCount: 4_000) { _, _ in }

@@ -14,10 +14,12 @@ package struct ScheduleSoak {
     private static let samplesPerPart = 16
     /// How many more values a component may hold for messages that happen to be under way.
     private static let valuesMargin = 200
+    /// The least time for a check: each run leaves a timer of ten minutes, which must end in the first half.
+    private static let checkTimeMin: Duration = .seconds(1_500)
     /// How long a run may take.
     private static let runTimeMax: Duration = .seconds(10)
     /// Instead of a week and an hour, and short enough for a brief check to reach a steady state.
-    private static let retention: Duration = .seconds(30)
+    private static let retention: Duration = .seconds(300)
     private static let keptAtLeast: Duration = .seconds(6)
 
     private let world: World
@@ -52,7 +54,9 @@ package struct ScheduleSoak {
         for part in 0..<10 {
             var largest: [String: Int] = [:]
             for _ in 0..<ScheduleSoak.samplesPerPart {
-                try run(count: total / 10 / ScheduleSoak.samplesPerPart)
+                try run(
+                    count: total / 10 / ScheduleSoak.samplesPerPart,
+                    eachAtLeast: ScheduleSoak.checkTimeMin / total)
                 for machine in world.machines {
                     largest.merge(StateSize.stored(on: machine), uniquingKeysWith: max)
                 }
@@ -75,8 +79,9 @@ package struct ScheduleSoak {
         throw Violation(message: growth.joined(separator: "; "), time: world.now)
     }
 
-    private mutating func run(count: Int) throws(Violation) {
+    private mutating func run(count: Int, eachAtLeast pace: Duration) throws(Violation) {
         for _ in 0..<count {
+            let next = world.now + pace.nanoseconds
             // The middle of the next minute, so that no other one begins during the run.
             let shown = world.machines[0].clock.wall(at: world.now).milliseconds
             let due = shown / 60_000 + 1
@@ -87,6 +92,7 @@ package struct ScheduleSoak {
                 world.tell(machine, .wallClock(machine.clock.wall(at: world.now)))
             }
             try finish(RunNames(schedule: schedule).id(due: LocalMinute(due)))
+            world.run(until: next)
         }
     }
 

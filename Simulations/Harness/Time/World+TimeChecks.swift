@@ -30,14 +30,14 @@ extension World {
         guard let due = spec.dueMinute else { return }
         let schedule = timed.schedules[number]
         var problem = timed.schedules[number].identify(task, due: due)
-        if due <= latestMinute(at: schedule.addAt, plus: .zero - slack - World.agreedLagMax) {
+        if due <= latestMinute(at: schedule.addAt, plus: .zero - slack - agreedLagMax) {
             problem = "was due before the schedule was added"
         }
         if let problem { checker.fail("\(name(due, of: schedule)) \(problem)", at: now) }
     }
 
     /// How far a node's agreed time may be behind most clocks: its own may be, by the tolerance.
-    private static let agreedLagMax: Duration = .seconds(13)
+    private var agreedLagMax: Duration { timed.wrongClocks.isEmpty ? .zero : .seconds(13) }
 
     // MARK: Containers
 
@@ -84,7 +84,7 @@ extension World {
             machines.allSatisfy({ $0.startedAt < pause.lowerBound })
         else { return false }
         let surelyPaused = latestMinute(
-            at: pause.upperBound, plus: .zero - slack - World.agreedLagMax)
+            at: pause.upperBound, plus: .zero - slack - agreedLagMax)
         return due > latestMinute(at: since, plus: slack)
             && (pause.contains(now) || due <= surelyPaused)
     }
