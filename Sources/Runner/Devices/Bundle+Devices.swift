@@ -60,7 +60,7 @@ extension BundleWriter {
             hooks["createContainer"]?.append(.init(path: mount, args: arguments, env: []))
         }
         guard !hooks.isEmpty else { return }
-        // A hook without variables would inherit the task's, such as LD_PRELOAD (CVE-2025-23266).
+        // Under runc a hook without variables inherits the task's, such as LD_PRELOAD (CVE-2025-23266).
         document.hooks = hooks.mapValues { calls in
             calls.map { call in
                 var call = call
