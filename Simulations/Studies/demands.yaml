@@ -1,17 +1,18 @@
 title: Do users with unequal demands get equal dominant shares?
 question: >
   Nodes and tasks are those of Ghodsi et al. 2011: one backlogged user needs mostly memory, the other
-  mostly cores. A third user submits little. How close are their shares to Dominant Resource Fairness?
+  mostly cores. The first submits far more, and a third user little. How close are their shares to
+  Dominant Resource Fairness?
 parameters:
   fidelity: stealing
   cores: 9
   node_memory: 18G
-  users: memory(share=12,cpus=1,memory=4G), cpu(share=7,cpus=3,memory=1G), light(cpus=1,memory=1G)
-  load: 1.8
+  users: memory(share=14,cpus=1,memory=4G), cpu(share=5,cpus=3,memory=1G), light(cpus=1,memory=1G)
+  load: 2
   mean: 4s
   tasks: 6000
   tasks_per_node: 45
-  warmup: 0.4
+  warmup: 0.5
 sweeps: {nodes: [5, 50, 300, 1000]}
 policies: [proportional, centralDRF, central]
 baseline: centralDRF
