@@ -50,7 +50,7 @@ import Testing
         Setting(policy: "binPacking", cpus: "0.25,1,4"), Setting(policy: "none", nodes: 6),
         Setting(policy: "random"), Setting(policy: "memoryless"),
         Setting(speeds: "1,0.5", delay: "5ms"), Setting(tasks: 1_200, bursts: true),
-        Setting(nodes: 20, load: 2, users: "flood(share=6),large(cpus=2),urgent(priority=1)"),
+        Setting(nodes: 20, load: 2, users: "flood(share=6),light,urgent(priority=1)"),
     ])
     func `who looks at candidates in turn finds what all nodes would find`(
         setting: Setting
@@ -78,6 +78,19 @@ import Testing
         #expect(quick.violation == nil && quick.spans.count == eager.spans.count)
         let (one, other) = (quick.result(study), eager.result(study))
         for measure in [Measure.lockRequests, .waitP50, .responseP95, .claimDelayP50] {
+            #expect(abs(one[measure] / other[measure] - 1) < 0.05, "\(measure)")
+        }
+    }
+
+    /// A node that is told of everything notices a little sooner that another user's backlog has begun.
+    @Test func `with users of unequal tasks both ways are close`() throws {
+        let setting = Setting(load: 2, users: "large(share=4,cpus=3),light")
+        let study = try setting.study()
+        let quick = try StealingClusterTests.perform(study, isEager: false)
+        let eager = try StealingClusterTests.perform(study, isEager: true)
+        #expect(quick.violation == nil)
+        let (one, other) = (quick.result(study), eager.result(study))
+        for measure in [Measure.lightWaitP95, .lockRequests, .responseP95] {
             #expect(abs(one[measure] / other[measure] - 1) < 0.05, "\(measure)")
         }
     }

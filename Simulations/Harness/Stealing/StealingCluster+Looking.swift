@@ -44,21 +44,43 @@ extension StealingCluster {
         guard mayAsk[node], overtaking(of: number, by: node) > now,
             nodes[node].hasRoom(for: run.tasks[number].demand)
         else { return }
-        let due = earliestClaim(of: number, by: node)
+        let due = earliestClaim(of: number, by: node, hasLeftoverRoom: !blocked(on: node).isEmpty)
         if due > now { return lookLater(at: number, by: node, from: due) }
         steal(node, afterChange: false)
     }
 
     /// When a node would ask for a task of which it has heard.
-    private mutating func earliestClaim(of number: Int, by node: Int) -> Int64 {
+    private mutating func earliestClaim(of number: Int, by node: Int, hasLeftoverRoom: Bool)
+        -> Int64
+    {
         var since = hearing(of: number, by: node)
         if let refusal = nodes[node].refusals.first(where: { $0.task == number }) {
             since = max(since, refusal.notBefore)
         }
+        if hasLeftoverRoom { return since + shortestWaits[place(of: node, for: number)] }
         let (demand, id) = (run.tasks[number].demand, id(of: number))
         let generator = generator(of: number, for: node)
         let wait = nodes[node].ask { $0.wait(for: demand, lag: $0.lag(for: id), generator) }
         return since + wait.nanoseconds
+    }
+
+    /// The oldest task of each user whose tasks are overdue, and all too large for a node's room.
+    ///
+    /// With such a task in its queue, a node waits for its rank only.
+    private mutating func blocked(on node: Int) -> [Int] {
+        guard mayGoEarly, let overdueAfter else { return [] }
+        var blocked: [Int] = []
+        for list in open {
+            guard let least = list.leastDemand, !nodes[node].hasRoom(for: least),
+                let oldest = list.numbers.first(where: { overtaking(of: Int($0), by: node) > now })
+                    .map(Int.init),
+                hearing(of: oldest, by: node) + overdueAfter <= now,
+                run.tasks[oldest].demand.fits(within: run.capacities[node]),
+                !nodes[node].refusals.contains(where: { $0.task == oldest })
+            else { continue }
+            blocked.append(oldest)
+        }
+        return blocked
     }
 
     /// What a node draws for a task, whenever it hears of it.
@@ -126,14 +148,15 @@ extension StealingCluster {
             nodes[node].refusals = refusals.filter { overtaking(of: Int($0.task), by: node) > now }
         }
         let lists = open.indices.map { known(of: $0, to: node, afterChange: afterChange) }
+        let blocked = lists.allSatisfy(\.isEmpty) ? [] : blocked(on: node)
         var later: [(task: Int, time: Int64)] = []
         for list in lists {
             for (position, number) in list.enumerated() where isDue(number, for: node) {
-                let due = earliestClaim(of: number, by: node)
+                let due = earliestClaim(of: number, by: node, hasLeftoverRoom: !blocked.isEmpty)
                 if due > now {
                     later.append((number, due))
                 } else if position < Stealer.windowCount {
-                    return offerWindows(of: lists, to: node)
+                    return offerWindows(of: lists + [blocked], to: node)
                 } else {
                     // Older ones hide it: whatever the node hears of next makes it look again.
                     stalled.insert(Int32(node))
@@ -196,7 +219,12 @@ extension StealingCluster {
 
     /// Whether it was a node's turn to look at a task.
     private func isDue(_ number: Int, for node: Int) -> Bool {
+        place(of: node, for: number) < Int(news[number].turn)
+    }
+
+    /// How many candidates for a task come before a node.
+    private func place(of node: Int, for number: Int) -> Int {
         let place = places[node] + Int(news[number].start)
-        return place - (place < ring.count ? 0 : ring.count) < Int(news[number].turn)
+        return place - (place < ring.count ? 0 : ring.count)
     }
 }

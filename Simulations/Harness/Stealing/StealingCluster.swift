@@ -55,6 +55,9 @@ struct StealingCluster {
     var lock: LockCluster
     /// For each place of a candidate, how long it waits at least, in nanoseconds.
     let shortestWaits: [Int64]
+    /// After how many nanoseconds every node with room has asked for a task; `nil` if the policy has
+    /// no ranks.
+    let overdueAfter: Int64?
     var changes = ChangeRate()
     /// Ended tasks that nodes still keep, in the order of their ends.
     var kept = Fifo()
@@ -89,6 +92,10 @@ struct StealingCluster {
         }
         shortestWaits = ring.indices.map {
             policy.rule.shortestWait(lag: policy.lag(at: $0)).nanoseconds
+        }
+        let lastTurn = shortestWaits.last ?? 0
+        overdueAfter = policy.rule.candidates.map { _ in
+            policy.rule.longestWait.nanoseconds + lastTurn
         }
         open = OpenTasks.lists(for: run)
         shares = DelayedShares(capacity: run.capacities.reduce(.zero, +), delays: delays)
