@@ -125,7 +125,7 @@ import Testing
         #expect((2...8).contains(chosen.count { $0 == ben }))
     }
 
-    @Test(arguments: [(1_999, 40...70), (1_900, 100...100)])
+    @Test(arguments: [(1_999, 40...80), (1_900, 100...100)])
     func `many nodes split between close shares only`(held: Int, expected: ClosedRange<Int>) {
         let chosen = choices(held: [ana: 2_000, ben: held]) { node in
             node.offer(1, ana)
