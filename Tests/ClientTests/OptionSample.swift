@@ -150,6 +150,22 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --gpus 2 --resource licence=1 true
                 """#),
         OptionSample(
+            testDescription: "a low priority",
+            request: #"""
+                {"command":["true"],"priority":-5}
+                """#,
+            wire: #"""
+                IwEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHQwEJ
+                """#,
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"grace_seconds":10,"memory":67108864,\#
+                "network":"none","on_partition":"rerun","pids":4096,"priority":-5,\#
+                "restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --priority=-5 true
+                """#),
+        OptionSample(
             testDescription: "download patterns",
             request: #"""
                 {"command":["true"],"files":{"download":["out/*.csv"]}}

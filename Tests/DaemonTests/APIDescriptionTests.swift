@@ -60,7 +60,7 @@ import Testing
         let stats = StatsView(id: "i", node: "n", sample: sample, spec: uncapped)
         #expect(try keys(stats) == schema("Stats"))
         #expect(try keys(stats.usage) == schema("Usage"))
-        #expect(try keys(WhyView(node: "n", reason: "r")) == schema("Verdict"))
+        #expect(try keys(WhyView(node: "n", reason: "r", ahead: "a")) == schema("Verdict"))
         #expect(try keys(SubmitReply(task: task, copies: 1, notice: "n")) == schema("Submitted"))
         #expect(
             try keys(

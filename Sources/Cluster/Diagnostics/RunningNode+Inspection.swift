@@ -11,6 +11,8 @@ extension RunningNode {
     package var reservationsBySubmitter: (kept: [String: Resources], recounted: [String: Resources])
     {
         ask { node in
+            // A node reads its table when it has started.
+            guard node.lifecycle.phase != .starting else { return ([:], [:]) }
             let held = node.table.records.filter { $0.state == .claimed || $0.state == .running }
             let recounted = held.map { (QueueKey($0.spec).submitter, $0.spec.resources) }
             return (
