@@ -4,7 +4,7 @@ import Model
 ///
 /// Source: RFC 8536, section 3.3.
 struct YearlyRule {
-    /// The changes in `years`; none in a zone without daylight saving time.
+    /// Standard time from the beginning, and then the changes in `years`.
     private(set) var transitions: [ZoneRules.Transition] = []
     private var rest: ArraySlice<UInt8>
 
@@ -14,6 +14,8 @@ struct YearlyRule {
         rest = text
         skipName()
         let standard = -(try seconds())
+        let beginning = WallTime(milliseconds: .min + 1)
+        transitions = [ZoneRules.Transition(at: beginning, offsetSeconds: standard)]
         if rest.isEmpty { return }
         skipName()
         let summer = rest.first == UInt8(ascii: ",") ? standard + 3_600 : -(try seconds())
