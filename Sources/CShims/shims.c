@@ -8,12 +8,14 @@
 #include <linux/quota.h>
 #include <malloc.h>
 #include <poll.h>
+#include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/fsuid.h>
 #include <string.h>
 #include <sys/inotify.h>
 #include <sys/ioctl.h>
@@ -290,6 +292,38 @@ int magpie_open_inside(int directory, const char *path, int flags, uint32_t mode
         if (descriptor >= 0 || (errno != EAGAIN && errno != EINTR)) break;
     }
     return (int)descriptor;
+}
+
+struct open_request {
+    int directory, flags, result, error;
+    const char *path;
+    uid_t user;
+    gid_t group;
+    const gid_t *groups;
+    size_t count;
+};
+
+/// Runs on a thread that ends afterwards: these calls change only that thread's credentials.
+static void *open_as(void *argument) {
+    struct open_request *request = argument;
+    // The C library's `setgroups` would change every thread.
+    if (syscall(SYS_setgroups, request->count, request->groups) != 0) return NULL;
+    setfsgid(request->group);
+    setfsuid(request->user);
+    if ((gid_t)setfsgid(-1) != request->group || (uid_t)setfsuid(-1) != request->user) return NULL;
+    request->result = magpie_open_inside(request->directory, request->path, request->flags, 0);
+    request->error = errno;
+    return NULL;
+}
+
+int magpie_open_inside_as(int directory, const char *path, int flags, uid_t user, gid_t group,
+                          const gid_t *groups, size_t count) {
+    struct open_request request = {directory, flags, -1, EPERM, path, user, group, groups, count};
+    pthread_t thread;
+    int status = pthread_create(&thread, NULL, open_as, &request);
+    if (status == 0) pthread_join(thread, NULL);
+    errno = status == 0 ? request.error : status;
+    return request.result;
 }
 
 int magpie_make_node(int directory, const char *name, uint32_t mode, uint32_t major,

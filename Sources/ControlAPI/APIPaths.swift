@@ -1,5 +1,7 @@
 /// The paths of the HTTP API; both sides use these and no others.
 package enum APIPaths {
+    /// Where a daemon with `--user-group` listens by default, and where clients look for it.
+    package static let userSocket = "/run/magpie.sock"
     /// Tasks: `GET` lists, `POST` submits.
     package static let tasks = "/v1/tasks"
     /// The membership view.

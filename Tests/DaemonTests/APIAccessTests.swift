@@ -10,7 +10,7 @@ import Testing
 
 @testable import Daemon
 
-/// Who may do what over TLS, for every route that there is.
+/// Tokens and connections over TLS; `AccessTableTests` has what each role may do.
 @Suite(.timeLimit(.minutes(2)))
 struct APIAccessTests {
     private static func path(_ route: APIRoute) -> String {
@@ -25,30 +25,6 @@ struct APIAccessTests {
         return try await api.ask(
             HTTPMethod(rawValue: route.method.rawValue), path(route), body,
             headers: token.map { [("authorization", "Bearer \($0)")] } ?? [])
-    }
-
-    @Test func `each route takes its least role and those above, and no other`() async throws {
-        try await TestAPI.run(isSecure: true) { api in
-            var tokens: [APIRole: String] = [:]
-            for role in APIRole.allCases {
-                tokens[role] = try api.tokens.make(role, lifetime: .seconds(600)).text
-            }
-            // What ends the node, or never ends by itself, is asked by those who may not alone.
-            let endless = [APIPaths.events, APIPaths.leave, APIPaths.lockRecovery]
-            for route in APIServer.routes {
-                for role in APIRole.allCases where role != .user {
-                    let isAllowed = route.rule.roles?.contains(role) ?? true
-                    if isAllowed, endless.contains(route.path) { continue }
-                    let answer = try await APIAccessTests.ask(api, route, token: tokens[role])
-                    let isRefused = [401, 403].contains(answer.status)
-                    #expect(isRefused == !isAllowed, "\(route.method) \(route.path) as \(role)")
-                    if isRefused, let least = route.rule.roles?.first(where: { $0 != .user }) {
-                        #expect(
-                            answer.error?.message.contains("the role \(least.rawValue)") == true)
-                    }
-                }
-            }
-        }
     }
 
     @Test func `without a token nobody gets anything but health and the description`()

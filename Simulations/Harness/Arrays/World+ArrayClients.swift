@@ -111,10 +111,14 @@ extension World {
     }
 
     /// A bulk cancel has reached its node: it may end the matching tasks that were submitted so far.
-    func noteBulkCancel(_ request: RequestID, _ filter: TaskFilter, at machine: Machine) {
+    func noteBulkCancel(
+        _ request: RequestID, _ filter: TaskFilter, of submitter: String?, at machine: Machine
+    ) {
         var open: [TaskID] = []
         for (number, job) in clients.jobs.enumerated()
-        where job.submitted != nil && filter.labels == job.spec.labels {
+        where job.submitted != nil && filter.labels == job.spec.labels
+            && (submitter == nil || job.spec.submitter == submitter)
+        {
             clients.jobs[number].isCancelWished = true
             if machine.node?.task(job.id)?.state.isTerminal == false { open.append(job.id) }
         }

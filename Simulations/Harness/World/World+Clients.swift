@@ -21,7 +21,8 @@ extension World {
             noteDependent(id, spec, as: task, at: machine)
         case .schedule(.add(let spec, let task, _, _)):
             noteSubmission(id, of: spec, as: task, at: machine)
-        case .cancelMatching(let filter): noteBulkCancel(id, filter, at: machine)
+        case .cancelMatching(let filter, let submitter):
+            noteBulkCancel(id, filter, of: submitter, at: machine)
         default: break
         }
     }

@@ -76,6 +76,10 @@ int magpie_punch_hole(const char *path, uint64_t length);
 /// -1 and errno on failure.
 int magpie_open_inside(int directory, const char *path, int flags, uint32_t mode);
 
+/// The same for an existing file, with the permissions of another user; only root may call it.
+int magpie_open_inside_as(int directory, const char *path, int flags, uid_t user, gid_t group,
+                          const gid_t *groups, size_t count);
+
 /// Makes a device or a pipe in a directory; 0, or -1 and errno.
 int magpie_make_node(int directory, const char *name, uint32_t mode, uint32_t major, uint32_t minor);
 

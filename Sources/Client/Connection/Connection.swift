@@ -40,7 +40,7 @@ struct Connection: Sendable {
         } else if let set = environment["MAGPIE_NODE"], !set.isEmpty {
             name = set
         } else {
-            name = "unix:\(Connection.defaultSocket(environment))"
+            name = "unix:\(LocalSocket.find(environment))"
         }
         self.name = name
         if let socket = try Connection.socket(of: name) {
@@ -96,14 +96,6 @@ struct Connection: Sendable {
             !host.contains(where: { $0.isWhitespace || "/@?#%".contains($0) })
         else { throw malformed }
         return (isBracketed ? String(host.dropFirst().dropLast()) : String(host), Int(port))
-    }
-
-    private static func defaultSocket(_ environment: [String: String]) -> String {
-        if let directory = environment["MAGPIE_DATA_DIR"], !directory.isEmpty {
-            return "\(directory)/api.sock"
-        }
-        if geteuid() == 0 { return "/var/lib/magpie/api.sock" }
-        return "\(environment["HOME"] ?? "/")/.local/share/magpie/api.sock"
     }
 
     /// The path of a task that a person named.
@@ -349,7 +341,7 @@ struct Unreachable: Error {
             cause = String(cString: strerror(error.errnoCode))
             isRefused = [ECONNREFUSED, ENOENT, EACCES, EPERM, ENOTSOCK].contains(error.errnoCode)
             if [EACCES, EPERM].contains(error.errnoCode) {
-                remedy = "Run the client as the same user as the daemon"
+                remedy = LocalSocket.remedy(forDenied: node)
             }
         } else if let error = error as? HTTPClientError {
             cause = Unreachable.words(for: error)

@@ -71,6 +71,11 @@ struct CopyCommand: AsyncParsableCommand {
         try await reporting {
             let api = BlobAPI(connection: try Connection(common.node))
             let task = try await api.connection.findTask(name)
+            if task.spec == nil, let submitter = task.submitter {
+                throw ClientFailure(
+                    "task \(task.id) belongs to \(submitter), and the role user may copy only its "
+                        + "own files; ask the owner or an administrator")
+            }
             let found: TaskTree
             if task.array == nil {
                 found = try await TaskTree.find(of: task, path: path, api.connection)

@@ -48,14 +48,14 @@ struct ImageListCommand: AsyncParsableCommand {
 
     static func table(_ images: [ImageView], isWide: Bool) -> Table {
         var table = Table(
-            header: ["NAME", "IMAGE", "SIZE", "HERE", "NAMED"] + (isWide ? ["NODE"] : []))
+            header: ["NAME", "IMAGE", "SIZE", "HERE", "NAMED"] + (isWide ? ["NODE", "OWNER"] : []))
         for image in images {
             let digest = String(image.digest.dropFirst("sha256:".count))
             table.rows.append(
                 [
                     image.name, isWide ? digest : String(digest.prefix(12)), size(image.size),
                     image.present ? "yes" : "no", ClockZone.local.text(image.named),
-                ] + (isWide ? [image.node] : []))
+                ] + (isWide ? [image.node, image.owner ?? "-"] : []))
         }
         return table
     }

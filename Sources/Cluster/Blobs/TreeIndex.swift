@@ -42,6 +42,13 @@ struct TreeIndex: Sendable {
         /// The record's number in that array, if it is a chunk.
         let chunk: Int?
         let references: [Reference]
+        /// Who submitted the owner.
+        var submitter: String?
+    }
+
+    private struct Claim: Hashable, Sendable {
+        let tree: BlobDigest
+        let submitter: String
     }
 
     private typealias Found = (reference: Reference, node: NodeID?, time: WallTime?)
@@ -57,6 +64,10 @@ struct TreeIndex: Sendable {
     private var tasksWithFiles: Set<TaskID> = []
     private var arraysAndDependents: Set<TaskID> = []
     private var timedTasks: Set<TaskID> = []
+    /// How often each submitter's records name each tree.
+    private var claims: [Claim: Int32] = [:]
+    /// The arrays whose result pages, which have no submitter, came before their own record.
+    private var unclaimed: Set<TaskID> = []
     private(set) var uses: [BlobDigest: Use] = [:]
 
     init(mutation: NodeMutation?) {
@@ -72,6 +83,10 @@ struct TreeIndex: Sendable {
 
     subscript(tree: BlobDigest) -> Use? { uses[tree] }
 
+    func isNamed(_ tree: BlobDigest, by submitter: String) -> Bool {
+        claims[Claim(tree: tree, submitter: submitter)] != nil
+    }
+
     // MARK: Events
 
     /// Takes a record that has changed.
@@ -82,7 +97,8 @@ struct TreeIndex: Sendable {
         if spec.files != nil { tasksWithFiles.insert(task) }
         if spec.array != nil || !spec.dependencies.isEmpty { arraysAndDependents.insert(task) }
         if spec.requiredFeatures == .schedules { timedTasks.insert(task) }
-        var changed = name(TreeIndex.references(of: record), in: record)
+        if unclaimed.remove(task) != nil { claimParts(of: task, for: spec.submitter) }
+        var changed = name(TreeIndex.references(of: record), in: record, table)
         guard case .results(let array, _) = spec.arrayRole, let chunks = unpaged[array] else {
             return changed
         }
@@ -128,7 +144,9 @@ struct TreeIndex: Sendable {
 
     // MARK: Counting
 
-    private mutating func name(_ found: [Found], in record: TaskRecord) -> [BlobDigest] {
+    private mutating func name(_ found: [Found], in record: TaskRecord, _ table: TableReplica)
+        -> [BlobDigest]
+    {
         let (task, references) = (record.id, found.map(\.reference))
         guard references != entries[task]?.references ?? [] else { return [] }
         let owner = record.spec.owningArray ?? task
@@ -144,8 +162,13 @@ struct TreeIndex: Sendable {
         }
         changed += release(task)
         guard !references.isEmpty else { return changed }
-        entries[task] = Entry(
-            owner: owner, chunk: record.spec.chunk?.number, references: references)
+        let source = record.isResultPage ? table.record(owner) : record
+        if source == nil { unclaimed.insert(owner) }
+        let entry = Entry(
+            owner: owner, chunk: record.spec.chunk?.number, references: references,
+            submitter: source?.spec.submitter)
+        entries[task] = entry
+        countClaims(of: entry, by: 1)
         if owner != task { parts[owner, default: []].insert(task) }
         return changed
     }
@@ -153,10 +176,32 @@ struct TreeIndex: Sendable {
     private mutating func release(_ task: TaskID) -> [BlobDigest] {
         guard let entry = entries.removeValue(forKey: task) else { return [] }
         parts[entry.owner]?.remove(task)
-        if parts[entry.owner]?.isEmpty == true { parts[entry.owner] = nil }
+        if parts[entry.owner]?.isEmpty == true {
+            parts[entry.owner] = nil
+            unclaimed.remove(entry.owner)
+        }
+        countClaims(of: entry, by: -1)
         return entry.references.compactMap { reference in
             count(reference, of: entry.owner, by: -1)
             return uses[reference.tree] == nil ? reference.tree : nil
+        }
+    }
+
+    private mutating func claimParts(of array: TaskID, for submitter: String?) {
+        for part in parts[array] ?? [] {
+            guard var entry = entries[part], entry.submitter == nil else { continue }
+            entry.submitter = submitter
+            entries[part] = entry
+            countClaims(of: entry, by: 1)
+        }
+    }
+
+    private mutating func countClaims(of entry: Entry, by step: Int32) {
+        guard let submitter = entry.submitter else { return }
+        for reference in entry.references {
+            let claim = Claim(tree: reference.tree, submitter: submitter)
+            let count = claims[claim, default: 0] + step
+            claims[claim] = count == 0 ? nil : count
         }
     }
 

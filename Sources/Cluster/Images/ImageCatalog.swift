@@ -10,6 +10,8 @@ package struct ImageEntry: Hashable, Sendable {
     package var stamp: UInt64
     /// Who made the change.
     package var node: NodeID
+    /// The submitter who asked for the change; `nil` if an older node made it or passed it on.
+    package var owner: String?
 
     /// The highest stamp: nobody can push a name out of reach by one.
     package static let stampMax: UInt64 = 1 << 56
@@ -30,7 +32,10 @@ package struct ImageEntry: Hashable, Sendable {
             guard let digest else { return false }
             return other.digest.map { digest > $0 } ?? true
         }
-        return sizeBytes > other.sizeBytes
+        if sizeBytes != other.sizeBytes { return sizeBytes > other.sizeBytes }
+        // The same change may also arrive without its owner, by way of an older node.
+        guard let owner else { return false }
+        return other.owner.map { owner > $0 } ?? true
     }
 }
 
@@ -48,6 +53,8 @@ package struct ImageCatalog: Hashable, Sendable {
     private var entries: [ImageName: ImageEntry] = [:]
     /// The exclusive or of all rows' hashes: equal catalogs have the same.
     private(set) var fingerprint: UInt64 = 0
+    /// The same with the owners; it equals `fingerprint` while no name has one.
+    private(set) var fingerprintWithOwners: UInt64 = 0
 
     /// How many names a catalog holds, removed ones included.
     package static let namesMax = 16_384
@@ -60,6 +67,9 @@ package struct ImageCatalog: Hashable, Sendable {
 
     /// How many names there are, removed ones included.
     package var count: Int { entries.count }
+
+    /// How many names a submitter owns, removed ones included.
+    func count(ownedBy owner: String) -> Int { entries.values.count { $0.owner == owner } }
 
     /// What a name stands for; `nil` when it was never given.
     package subscript(name: ImageName) -> ImageEntry? { entries[name] }
@@ -111,24 +121,31 @@ package struct ImageCatalog: Hashable, Sendable {
     mutating func join(_ row: Row) -> Bool {
         if let known = entries[row.name] {
             guard row.entry.isNewer(than: known) else { return false }
-            fingerprint ^= ImageCatalog.hash(Row(name: row.name, entry: known))
+            toggleInFingerprints(Row(name: row.name, entry: known))
         } else if isFull {
             return false
         }
         entries[row.name] = row.entry
-        fingerprint ^= ImageCatalog.hash(row)
+        toggleInFingerprints(row)
         return true
     }
 
+    private mutating func toggleInFingerprints(_ row: Row) {
+        let bytes = row.encoded
+        fingerprint ^= ImageCatalog.hash(bytes)
+        fingerprintWithOwners ^= ImageCatalog.hash(bytes + (row.entry.owner ?? "").utf8)
+    }
+
     /// FNV-1a over the canonical bytes, then SplitMix64's finaliser.
-    private static func hash(_ row: Row) -> UInt64 {
+    private static func hash(_ bytes: [UInt8]) -> UInt64 {
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in row.encoded { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
+        for byte in bytes { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
         var generator = SeededGenerator(seed: hash)
         return generator.next()
     }
 }
 
+/// The form that every version reads, which has no owner; see `ImageMessage.ownedRows`.
 extension ImageCatalog.Row: WireCodable {
     func encode(into writer: inout ByteWriter) {
         name.encode(into: &writer)

@@ -6,6 +6,8 @@ enum ImageMessage {
     case offer(fingerprint: UInt64)
     /// Rows of the sender's catalog; whoever is asked for its own answers with all of them.
     case rows([ImageCatalog.Row], wantsYours: Bool)
+    /// The same with their owners, for nodes with `FeatureLevel.schedules`.
+    case ownedRows([ImageCatalog.Row], wantsYours: Bool)
     /// Read this excerpt of a part.
     case ask(ImageReadID, ImageDigest, offset: UInt64)
     /// The excerpt; `nil` when the sender does not have the part.
@@ -22,6 +24,7 @@ enum ImageMessage {
         case answer = 4
         case copy = 5
         case copied = 6
+        case ownedRows = 7
     }
 
     /// How many rows travel in one message.
@@ -37,6 +40,13 @@ enum ImageMessage {
             writer.byte(Kind.rows.rawValue)
             writer.bool(wantsYours)
             writer.list(rows) { $1.encode(into: &$0) }
+        case .ownedRows(let rows, let wantsYours):
+            writer.byte(Kind.ownedRows.rawValue)
+            writer.bool(wantsYours)
+            writer.list(rows) { writer, row in
+                row.encode(into: &writer)
+                writer.string(row.entry.owner ?? "")
+            }
         case .ask(let read, let part, let offset):
             writer.byte(Kind.ask.rawValue)
             writer.varint(read.value)
@@ -71,6 +81,15 @@ enum ImageMessage {
                 try ImageCatalog.Row(from: &reader)
             }
             self = .rows(rows, wantsYours: wantsYours)
+        case .ownedRows:
+            let wantsYours = try reader.bool()
+            let rows = try reader.list(max: ImageMessage.rowsMax) { (reader) throws(CodecError) in
+                var row = try ImageCatalog.Row(from: &reader)
+                let owner = try reader.string(max: TaskSpec.submitterSizeBytesMax)
+                row.entry.owner = owner.isEmpty ? nil : owner
+                return row
+            }
+            self = .ownedRows(rows, wantsYours: wantsYours)
         case .ask:
             let read = ImageReadID(try reader.varint())
             let part = try ImageDigest(from: &reader)
@@ -87,5 +106,29 @@ enum ImageMessage {
             self = .copied(wait, isDone: isDone, fetchedBytes: try reader.varint())
         }
         try reader.end()
+    }
+}
+
+extension ImageCatalog.Row {
+    /// What stores the row. The owner has a key of its own, which an older version skips.
+    var writes: [DurableWrite] {
+        let key = Array(name.storedText.utf8)
+        let plain = DurableWrite.put(.images, key: key, value: encoded)
+        guard entry.owner != nil else { return [plain] }
+        let owned = ImageMessage.ownedRows([self], wantsYours: false).encoded
+        return [plain, .put(.images, key: key + [0], value: owned)]
+    }
+
+    /// Reads one of `writes`; `nil` if it is damaged.
+    init?(stored row: DurableImage.Row) {
+        if row.key.last == 0 {
+            guard case .ownedRows(let rows, _)? = try? ImageMessage(decoding: row.value),
+                let first = rows.first
+            else { return nil }
+            self = first
+        } else {
+            guard let plain = try? ImageCatalog.Row(decoding: row.value) else { return nil }
+            self = plain
+        }
     }
 }

@@ -9,7 +9,9 @@ enum ImageEvent {
     /// The image store tells something.
     case store(ImageStoreEvent)
     /// A name is given to an image of this node's store, or taken away.
-    case name(RequestID, ImageName, ImageDigest?, sizeBytes: UInt64, wall: WallTime)
+    case name(
+        RequestID, ImageName, ImageDigest?, sizeBytes: UInt64, wall: WallTime,
+        by: ImageAuthor? = nil)
     /// A client waits until a second node has this name and its image.
     case copy(RequestID, ImageName)
     /// A container needs the image here.
@@ -64,6 +66,8 @@ struct ImageReplica: Sendable {
     var peers: [NodeID] = []
     /// The peers that the driver can read from; the others send chunks in messages.
     var blobPeers: [NodeID] = []
+    /// The peers that know about owners of names.
+    var ownerPeers: Set<NodeID> = []
     private(set) var catalog = ImageCatalog()
     /// Images that the store has said to be complete.
     var complete: Set<ImageDigest> = []
@@ -107,7 +111,7 @@ struct ImageReplica: Sendable {
         random = SeededGenerator(seed: seed)
         lastRead = random.next() >> 16
         for row in restored[.images] {
-            guard let row = try? ImageCatalog.Row(decoding: row.value) else { continue }
+            guard let row = ImageCatalog.Row(stored: row) else { continue }
             _ = catalog.join(row)
         }
         nextUpkeep = now + ImageReplica.upkeepDelay
@@ -132,9 +136,17 @@ struct ImageReplica: Sendable {
             received(message, from: peer, at: now, emit: emit)
         case .store(let event):
             store(event, at: now, emit: emit)
-        case .name(let request, let name, let digest, let sizeBytes, let wall):
-            self.name(
-                request, name, digest, sizeBytes: sizeBytes, wall: wall, at: now, emit: emit)
+        case .name(let request, let name, let digest, let sizeBytes, let wall, let author):
+            if let refusal = author.flatMap({ catalog.refusal(ofChanging: name, by: $0) }) {
+                // Two users may pull the same image at once; the name stays the first one's.
+                let isSame = digest != nil && catalog.resolve(name)?.entry.digest == digest
+                return emit(isSame ? .named(request) : .refused(request, refusal))
+            }
+            var entry = ImageEntry(
+                digest: digest, sizeBytes: sizeBytes, stamp: UInt64(clamping: wall.milliseconds),
+                node: node)
+            entry.owner = author?.name
+            self.name(request, name, entry, at: now, emit: emit)
         case .copy(let request, let name):
             guard let row = catalog.resolve(name) else {
                 return emit(.refused(request, .noImage(name)))
@@ -173,7 +185,8 @@ struct ImageReplica: Sendable {
             nextOffer = nil
             if let peer = peers.randomElement(using: &random) {
                 emit(
-                    .send(ImageMessage.offer(fingerprint: catalog.fingerprint).encoded, to: peer))
+                    .send(ImageMessage.offer(fingerprint: fingerprint(for: peer)).encoded, to: peer)
+                )
             }
         }
         abandonSilentSources(at: now)
@@ -194,10 +207,10 @@ struct ImageReplica: Sendable {
     // MARK: The catalog
 
     private mutating func name(
-        _ request: RequestID, _ name: ImageName, _ digest: ImageDigest?, sizeBytes: UInt64,
-        wall: WallTime, at now: Instant, emit: (ImageEffect) -> Void
+        _ request: RequestID, _ name: ImageName, _ entry: ImageEntry, at now: Instant,
+        emit: (ImageEffect) -> Void
     ) {
-        let known = catalog[name]
+        let (known, digest) = (catalog[name], entry.digest)
         // Every spelling that is in use changes: earlier versions look each one up by itself.
         var names = catalog.liveSpellings(of: name)
         if digest != nil, !names.contains(name) { names.append(name) }
@@ -212,12 +225,10 @@ struct ImageReplica: Sendable {
                             + "names, removed ones included; reuse one of them")))
         }
         let rows = names.map { name in
-            let stamp = min(
-                max(UInt64(clamping: wall.milliseconds), (catalog[name]?.stamp ?? 0) + 1),
-                ImageEntry.stampMax)
-            return ImageCatalog.Row(
-                name: name,
-                entry: ImageEntry(digest: digest, sizeBytes: sizeBytes, stamp: stamp, node: node))
+            var entry = entry
+            entry.stamp = min(
+                max(entry.stamp, (catalog[name]?.stamp ?? 0) + 1), ImageEntry.stampMax)
+            return ImageCatalog.Row(name: name, entry: entry)
         }
         for row in rows { _ = catalog.join(row) }
         if let digest {
@@ -226,7 +237,7 @@ struct ImageReplica: Sendable {
         }
         save(names, request: request, emit: emit)
         for peer in somePeers(ImageReplica.pushMax) {
-            emit(.send(ImageMessage.rows(rows, wantsYours: false).encoded, to: peer))
+            emit(send(rows, to: peer))
         }
         expectUpkeep(at: now)
     }
@@ -245,12 +256,8 @@ struct ImageReplica: Sendable {
         let ticket = ImageTicket(value: lastTicket)
         requests[ticket] = request
         unsaved[ticket] = Set(all)
-        let writes: [DurableWrite] = all.compactMap { name in
-            catalog[name].map {
-                .put(
-                    .images, key: Array(name.storedText.utf8),
-                    value: ImageCatalog.Row(name: name, entry: $0).encoded)
-            }
+        let writes = all.flatMap { name in
+            catalog[name].map { ImageCatalog.Row(name: name, entry: $0).writes } ?? []
         }
         emit(.persist(writes, ticket))
     }
@@ -275,9 +282,9 @@ struct ImageReplica: Sendable {
     ) {
         switch message {
         case .offer(let fingerprint):
-            guard fingerprint != catalog.fingerprint else { return }
+            guard fingerprint != self.fingerprint(for: peer) else { return }
             tellAll(to: peer, wantsYours: true, at: now, emit: emit)
-        case .rows(let rows, let wantsYours):
+        case .rows(let rows, let wantsYours), .ownedRows(let rows, let wantsYours):
             learn(rows, from: peer, at: now, emit: emit)
             if wantsYours { tellAll(to: peer, wantsYours: false, at: now, emit: emit) }
         case .ask(let read, let part, let offset):
@@ -339,9 +346,22 @@ struct ImageReplica: Sendable {
         repeat {
             let page = Array(rows.prefix(ImageMessage.rowsMax))
             rows = rows.dropFirst(ImageMessage.rowsMax)
-            let message = ImageMessage.rows(page, wantsYours: wantsYours && rows.isEmpty)
-            emit(.send(message.encoded, to: peer))
+            emit(send(page, to: peer, wantsYours: wantsYours && rows.isEmpty))
         } while !rows.isEmpty
+    }
+
+    private func send(_ rows: [ImageCatalog.Row], to peer: NodeID, wantsYours: Bool = false)
+        -> ImageEffect
+    {
+        let hasOwners = ownerPeers.contains(peer) && rows.contains { $0.entry.owner != nil }
+        let message: ImageMessage =
+            hasOwners
+            ? .ownedRows(rows, wantsYours: wantsYours) : .rows(rows, wantsYours: wantsYours)
+        return .send(message.encoded, to: peer)
+    }
+
+    private func fingerprint(for peer: NodeID) -> UInt64 {
+        ownerPeers.contains(peer) ? catalog.fingerprintWithOwners : catalog.fingerprint
     }
 
     private mutating func learn(
@@ -351,9 +371,8 @@ struct ImageReplica: Sendable {
         let news = rows.filter { catalog.join($0) }
         guard !news.isEmpty else { return }
         save(news.map(\.name), request: nil, emit: emit)
-        let message = ImageMessage.rows(news, wantsYours: false).encoded
         for next in somePeers(ImageReplica.rumourFanout) where next != peer {
-            emit(.send(message, to: next))
+            emit(send(news, to: next))
         }
         expectUpkeep(at: now)
     }

@@ -14,7 +14,8 @@ struct BulkCancels: Sendable {
 
     /// Starts a cancel; `peers` are the reachable ones that understand holds.
     mutating func start(
-        _ filter: TaskFilter, for request: RequestID, number: UInt64, peers: [NodeID],
+        _ filter: TaskFilter, of submitter: String?, for request: RequestID, number: UInt64,
+        peers: [NodeID],
         hasOlderPeers: Bool, _ holds: CancelHolds, _ table: TableReplica, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard CancelSelection.isWithinBounds(filter) else {
@@ -29,7 +30,8 @@ struct BulkCancels: Sendable {
         }
         guard let last = table.tasks.lastKey else { return [.reply(request, .canceled([]))] }
         cancels[number] = BulkCancel(
-            CancelSelection(number: number, filter: filter, lastTask: last), for: request,
+            CancelSelection(number: number, filter: filter, lastTask: last, submitter: submitter),
+            for: request,
             peers: peers, hasOlderPeers: hasOlderPeers, at: now)
         return advance(number, table, at: now)
     }

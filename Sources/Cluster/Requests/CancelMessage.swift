@@ -7,6 +7,8 @@ struct CancelSelection: Equatable, Sendable {
     var filter: TaskFilter
     /// The highest ID in that node's table at the time, so that later submissions are left alone.
     var lastTask: TaskID
+    /// Whose tasks are meant; `nil` for everybody's. Peers need `FeatureLevel.schedules` for it.
+    var submitter: String?
 
     /// How many names, and how many labels, a filter may have.
     static let termsMax = 1_024
@@ -24,6 +26,7 @@ struct CancelSelection: Equatable, Sendable {
         guard record.outcome == nil else { return false }
         let spec = record.spec
         return spec.owningArray ?? record.id <= lastTask
+            && (submitter == nil || spec.submitter == submitter)
             && filter.contains(name: spec.name, labels: spec.labels)
     }
 
@@ -48,11 +51,12 @@ extension CancelMessage: WireCodable {
     func encode(into writer: inout ByteWriter) {
         switch self {
         case .hold(let selection):
-            writer.byte(1)
+            writer.byte(selection.submitter == nil ? 1 : 3)
             writer.varint(selection.number)
             writer.list(selection.filter.names) { $0.string($1) }
             writer.list(selection.filter.labels) { $0.string($1) }
             selection.lastTask.encode(into: &writer)
+            if let submitter = selection.submitter { writer.string(submitter) }
         case .held(let number):
             writer.byte(2)
             writer.varint(number)
@@ -62,12 +66,15 @@ extension CancelMessage: WireCodable {
     init(from reader: inout ByteReader) throws(CodecError) {
         let (kind, number) = (try reader.byte(), try reader.varint())
         switch kind {
-        case 1:
+        case 1, 3:
             let filter = TaskFilter(
                 names: try CancelMessage.terms(from: &reader),
                 labels: try CancelMessage.terms(from: &reader))
             let lastTask = try TaskID(from: &reader)
-            self = .hold(CancelSelection(number: number, filter: filter, lastTask: lastTask))
+            let submitter = kind == 3 ? try reader.string(max: TaskSpec.submitterSizeBytesMax) : nil
+            self = .hold(
+                CancelSelection(
+                    number: number, filter: filter, lastTask: lastTask, submitter: submitter))
         case 2: self = .held(number)
         default: throw .malformed
         }

@@ -36,6 +36,7 @@ extension Node {
     mutating func shareFeatures(_ peers: [NodeID], at now: Instant, emit: (NodeEffect) -> Void) {
         let news = features.update(membership, reachable: peers)
         images.blobPeers = features.peers
+        images.ownerPeers = Set(features.peers(with: .schedules))
         perform(trees.peersChanged(features.peers, at: now) + news, at: now, emit: emit)
     }
 

@@ -11,12 +11,12 @@ extension Node {
     }
 
     mutating func cancelAll(
-        _ filter: TaskFilter, for request: RequestID, at now: Instant
+        _ filter: TaskFilter, of submitter: String?, for request: RequestID, at now: Instant
     ) throws(Refusal) -> [Action] {
         if lifecycle.hasHandedOver { throw .leavingNode }
-        let peers = features.peers(with: .arrays)
+        let peers = features.peers(with: submitter == nil ? .arrays : .schedules)
         return try writes.bulk.start(
-            filter, for: request, number: queryCounter.next(), peers: peers,
+            filter, of: submitter, for: request, number: queryCounter.next(), peers: peers,
             hasOlderPeers: peers.count < feed.peers?.count ?? 0, gate.holds, table, at: now)
     }
 

@@ -157,6 +157,11 @@ extension Node {
     /// What a name stands for in any of its spellings, as far as this node knows.
     package func image(named name: ImageName) -> ImageEntry? { images.catalog.resolve(name)?.entry }
 
+    /// Why an author may not change an image name; `nil` when it may.
+    package func refusal(ofChanging name: ImageName, by author: ImageAuthor) -> Refusal? {
+        images.catalog.refusal(ofChanging: name, by: author)
+    }
+
     /// Those of the store's images that it must not evict to make room.
     package func needed(of stored: [ImageDigest]) -> Set<ImageDigest> {
         ImageRetention.needed(of: stored, images, supervisor, table)
@@ -169,6 +174,11 @@ extension Node {
 
     /// Why the cluster takes no arrays and no tasks with dependencies; `nil` when it does.
     package var arraysRefusal: Refusal? { features.refusal(of: .arrays) }
+
+    /// Whether a task of this submitter names a tree as its inputs, entries, outputs or log.
+    package func isTree(_ tree: BlobDigest, namedBy submitter: String) -> Bool {
+        trees.index.isNamed(tree, by: submitter)
+    }
 
     /// Whether a tree is on this node's disk.
     package func hasTree(_ tree: BlobDigest) -> Bool { trees.stored[tree] != nil }

@@ -35,7 +35,8 @@ extension Node {
             try writes.cancel(
                 task, for: id, table, hasHandedOver: lifecycle.hasHandedOver,
                 hasPeers: feed.hasPeers, at: now)
-        case .cancelMatching(let filter): try cancelAll(filter, for: id, at: now)
+        case .cancelMatching(let filter, let submitter):
+            try cancelAll(filter, of: submitter, for: id, at: now)
         case .signal(let task, let signal):
             try queries.signal(
                 signal, to: task, for: id, table, membership, supervisor, &queryCounter, at: now)
@@ -53,8 +54,13 @@ extension Node {
             try logs.read(
                 .chunk(chunk), attempt: attempt, from: start, waitAtMost: wait, for: id, table,
                 membership, &queryCounter, at: now)
-        case .nameImage(let name, let digest, let size):
-            [.images(.name(id, name, digest, sizeBytes: size, wall: clock.wall.time(at: now)))]
+        case .nameImage(let name, let digest, let size, let author):
+            [
+                .images(
+                    .name(
+                        id, name, digest, sizeBytes: size, wall: clock.wall.time(at: now),
+                        by: author))
+            ]
         case .copyImage(let name):
             [.images(.copy(id, name))]
         case .copyTree(let tree, let ack):

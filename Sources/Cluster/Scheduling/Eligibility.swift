@@ -53,6 +53,7 @@ struct Eligibility: Sendable {
     }
 
     private func checkPaths(_ spec: TaskSpec) -> Ineligibility? {
+        if spec.account != nil, !configuration.hasUsersToGive { return .noHostUsers }
         if let volume = spec.volumes.first(where: { !isAllowed($0.source) }) {
             return .volumeForbidden(volume.source)
         }

@@ -28,6 +28,8 @@ enum Ineligibility: Hashable, Sendable {
     case noUserNamespaces
     /// The task names a user other than root, and the node has no subordinate UIDs.
     case noSubordinateUsers
+    /// The task must run as the Unix user who submitted it, and the node is rootless.
+    case noHostUsers
     /// The task has a required field, with this tag, that the node's version does not know.
     case unknownField(String)
 }
@@ -55,6 +57,7 @@ extension Ineligibility: CustomStringConvertible {
         case .noSubordinateUsers:
             "can only run tasks as root: it is rootless and has no subordinate UIDs (configure "
                 + "/etc/subuid)"
+        case .noHostUsers: "can't run the task as the Unix user who submitted it: it is rootless"
         case .unknownField(let tag):
             "runs an older version that does not support an option of the task (field \(tag))"
         }

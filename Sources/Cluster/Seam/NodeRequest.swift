@@ -12,7 +12,7 @@ package enum NodeRequest: Sendable {
     case cancel(TaskID)
     /// Cancel every open task and array that matches; answered by `canceled` once that is on this
     /// node's disk.
-    case cancelMatching(TaskFilter)
+    case cancelMatching(TaskFilter, submitter: String? = nil)
     /// Add, change or remove a schedule.
     indirect case schedule(ScheduleRequest)
     /// Send a signal to a running task, wherever it runs; answered by `accepted` once its node has it.
@@ -50,7 +50,7 @@ package enum NodeRequest: Sendable {
     case recoverLock
     /// Give a name to a whole image of this node's store, or take one away (`nil`); answered by
     /// `accepted` once that is on this node's disk.
-    case nameImage(ImageName, ImageDigest?, sizeBytes: UInt64)
+    case nameImage(ImageName, ImageDigest?, sizeBytes: UInt64, by: ImageAuthor? = nil)
     /// Wait until a second node has this name and its image on disk; answered by `imageCopies`, also
     /// when no node in reach makes progress with it.
     case copyImage(ImageName)

@@ -8,6 +8,8 @@ package struct ImageView: Codable, Hashable, Sendable {
     package var size: UInt64
     /// The node that gave it the name.
     package var node: String
+    /// The submitter who gave it the name; `nil` if an older version did.
+    package var owner: String?
     /// When, as RFC 3339.
     package var named: String
     /// Whether all of the image is on the node that was asked.

@@ -12,18 +12,21 @@ package struct RetryRequest: Codable, Hashable, Sendable {
     }
 }
 
-/// The body of `POST /v1/tasks/cancel`; it needs a name or a label.
+/// The body of `POST /v1/tasks/cancel`; it needs a name, a label or a submitter.
 package struct CancelRequest: Codable, Hashable, Sendable {
     /// Any of these names.
     package var names: [String]?
     /// All of these labels: `KEY=VALUE`, or `KEY` whatever its value.
     package var labels: [String]?
+    /// Only this submitter's tasks; for the role `user`, always its own.
+    package var submitter: String?
 
     /// The most names, and the most labels, in one request; each is compared with every open task.
     package static let countMax = 1_024
 
     /// Makes a request.
-    package init(names: [String]? = nil, labels: [String]? = nil) {
+    package init(names: [String]? = nil, labels: [String]? = nil, submitter: String? = nil) {
+        self.submitter = submitter
         self.names = names
         self.labels = labels
     }
@@ -53,5 +56,5 @@ extension RetryRequest: KnownFields {
 
 extension CancelRequest: KnownFields {
     /// The names of its fields.
-    package static var fieldNames: Set<String> { ["names", "labels"] }
+    package static var fieldNames: Set<String> { ["names", "labels", "submitter"] }
 }

@@ -44,10 +44,10 @@ extension APIServer {
         APIRoute(.get, APIPaths.tasks, .everyRole) { server, request, _ in
             try await server.list(request)
         },
-        APIRoute(.post, APIPaths.tasks, .submit) { server, request, _ in
+        APIRoute(.post, APIPaths.tasks, .create) { server, request, _ in
             try await server.submit(request)
         },
-        APIRoute(.get, APIPaths.task("{id}"), .read) { try await $0.status($1, $2) },
+        APIRoute(.get, APIPaths.task("{id}"), .everyRole) { try await $0.status($1, $2) },
         APIRoute(.get, APIPaths.task("{id}") + "/why", .everyRole) { server, _, id in
             try await server.why(id)
         },
@@ -55,13 +55,13 @@ extension APIServer {
             try await server.stats(id)
         },
         APIRoute(.get, APIPaths.task("{id}") + "/logs", .readOwnTask) { try await $0.logs($1, $2) },
-        APIRoute(.get, APIPaths.task("{id}") + "/events", .read) { server, _, id in
+        APIRoute(.get, APIPaths.task("{id}") + "/events", .everyRole) { server, _, id in
             try await server.events(of: id)
         },
         APIRoute(.post, APIPaths.task("{id}") + "/cancel", .changeOwnTask) { server, _, id in
             try await server.cancel(id)
         },
-        APIRoute(.post, APIPaths.bulkCancel, .submit) { server, request, _ in
+        APIRoute(.post, APIPaths.bulkCancel, .create) { server, request, _ in
             try await server.cancelMatching(request)
         },
         APIRoute(.post, APIPaths.task("{id}") + "/retry", .changeOwnTask) {
@@ -73,8 +73,12 @@ extension APIServer {
         APIRoute(.post, APIPaths.task("{id}") + "/attach", .changeOwnTask) {
             try await $0.attach($1, $2)
         },
-        APIRoute(.post, APIPaths.call("{id}") + "/input", .submit) { try await $0.input($1, $2) },
-        APIRoute(.post, APIPaths.call("{id}") + "/resize", .submit) { try await $0.resize($1, $2) },
+        APIRoute(.post, APIPaths.call("{id}") + "/input", .ownSession) {
+            try await $0.input($1, $2)
+        },
+        APIRoute(.post, APIPaths.call("{id}") + "/resize", .ownSession) {
+            try await $0.resize($1, $2)
+        },
         APIRoute(.post, APIPaths.task("{id}") + "/signal", .changeOwnTask) { server, request, id in
             let task = try await server.container(id, for: .signal)
             let body: SignalRequest = try await server.decode(request)
@@ -112,7 +116,7 @@ extension APIServer {
         APIRoute(.get, APIPaths.usage, .everyRole) { server, request, _ in
             try await server.usage(request)
         },
-        APIRoute(.get, APIPaths.events, .read) { server, _, _ in try await server.events() },
+        APIRoute(.get, APIPaths.events, .everyRole) { server, _, _ in try await server.events() },
     ]
 
     private static let operatorRoutes = [

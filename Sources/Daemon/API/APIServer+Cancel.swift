@@ -24,15 +24,26 @@ extension APIServer {
     func cancelMatching(_ request: Request) async throws -> Response {
         let body: CancelRequest = try await decode(request)
         let filter = TaskFilter(names: body.names ?? [], labels: body.labels ?? [])
-        guard !filter.names.isEmpty || !filter.labels.isEmpty else {
-            throw InvalidInput("select the tasks to cancel with 'names' or 'labels'")
+        guard !filter.names.isEmpty || !filter.labels.isEmpty || body.submitter != nil else {
+            throw InvalidInput(
+                "select the tasks to cancel with 'names' or 'labels', or by 'submitter'")
+        }
+        let submitter = body.submitter ?? (caller.isRestricted ? caller.name : nil)
+        guard submitter?.utf8.count ?? 0 <= TaskSpec.submitterSizeBytesMax else {
+            throw InvalidInput("submitter: longer than \(TaskSpec.submitterSizeBytesMax) bytes")
+        }
+        if let submitter, caller.isRestricted, !caller.owns(submitter) {
+            throw AccessDenied.forbidden(
+                "\(caller.name) has the role user, which cannot cancel the tasks of \(submitter); "
+                    + "ask that user or an administrator")
         }
         guard max(filter.names.count, filter.labels.count) <= CancelRequest.countMax else {
             throw InvalidInput(
                 "a request may have at most \(CancelRequest.countMax) names and as many labels; "
                     + "split the list")
         }
-        guard case .canceled(let ids) = try await ask(.cancelMatching(filter)) else {
+        guard case .canceled(let ids) = try await ask(.cancelMatching(filter, submitter: submitter))
+        else {
             throw Refusal(.unavailable, "the cancellation was not confirmed; try again")
         }
         return Response { write in

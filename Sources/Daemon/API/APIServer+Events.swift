@@ -11,7 +11,7 @@ extension APIServer {
         let changes = try await driver.events()
         return APIServer.eventStream { writer in
             for await change in changes {
-                try await writer.write(try ServerSentEvent.bytes(of: change))
+                try await writer.write(try ServerSentEvent.bytes(of: change, for: caller))
             }
         }
     }
@@ -32,7 +32,7 @@ extension APIServer {
         let driver = driver
         return APIServer.eventStream { writer in
             try await APIServer.follow(id, changes, driver) { change in
-                try await writer.write(try ServerSentEvent.bytes(of: change))
+                try await writer.write(try ServerSentEvent.bytes(of: change, for: caller))
             }
         }
     }
@@ -81,9 +81,9 @@ extension APIServer {
 enum ServerSentEvent {
     static let keepAlive = ByteBuffer(string: ": \n\n")
 
-    static func bytes(of change: NodeDriver.ClusterEvent) throws -> ByteBuffer {
+    static func bytes(of change: NodeDriver.ClusterEvent, for caller: Caller) throws -> ByteBuffer {
         switch change {
-        case .task(let task): try bytes(of: TaskView(task), as: "task")
+        case .task(let task): try bytes(of: TaskView(task).shown(to: caller), as: "task")
         case .member(let node): try bytes(of: NodeView(node), as: "node")
         case .nothing: keepAlive
         }

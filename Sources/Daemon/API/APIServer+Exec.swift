@@ -202,7 +202,7 @@ extension APIServer {
         return try json([String: String](), status: .accepted)
     }
 
-    private func call(_ text: String) throws -> Call {
+    func call(_ text: String) throws -> Call {
         guard let call = Call(text) else {
             throw Refusal(.notFound, "there is no exec or attach session \(text)")
         }

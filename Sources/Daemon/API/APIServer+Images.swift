@@ -10,17 +10,17 @@ import Runner
 /// The images of the cluster, and those of this node.
 extension APIServer {
     static let imageRoutes = [
-        APIRoute(.get, APIPaths.images, .read) { server, _, _ in try await server.images() },
-        APIRoute(.post, APIPaths.images, .submit) { server, request, _ in
+        APIRoute(.get, APIPaths.images, .everyRole) { server, _, _ in try await server.images() },
+        APIRoute(.post, APIPaths.images, .create) { server, request, _ in
             try await server.importImage(request)
         },
-        APIRoute(.delete, APIPaths.images, .admin) { server, request, _ in
+        APIRoute(.delete, APIPaths.images, .adminOrUser) { server, request, _ in
             try await server.removeName(request)
         },
-        APIRoute(.get, APIPaths.images + "/lookup", .read) { server, request, _ in
+        APIRoute(.get, APIPaths.images + "/lookup", .everyRole) { server, request, _ in
             try await server.lookUpImage(request)
         },
-        APIRoute(.post, APIPaths.images + "/pull", .submit) { server, request, _ in
+        APIRoute(.post, APIPaths.images + "/pull", .create) { server, request, _ in
             try await server.pullImage(request)
         },
         APIRoute(.post, APIPaths.images + "/prune", .admin) { server, _, _ in
@@ -72,9 +72,20 @@ extension APIServer {
         return name
     }
 
+    private var author: ImageAuthor {
+        ImageAuthor(name: caller.name, isRestricted: caller.isRestricted)
+    }
+
+    /// Refuses a user another's name before any work is done; the node checks again at the change.
+    private func authorize(changing name: ImageName) async throws {
+        let refusal = try await driver.read { [author] in $0.refusal(ofChanging: name, by: author) }
+        if let refusal { throw AccessDenied.forbidden(refusal.message) }
+    }
+
     private func removeName(_ request: Request) async throws -> Response {
         let name = try name(in: request)
-        _ = try await ask(.nameImage(name, nil, sizeBytes: 0))
+        try await authorize(changing: name)
+        _ = try await ask(.nameImage(name, nil, sizeBytes: 0, by: author))
         for spelling in name.spellings { try await imageWork { try await $0.forget(spelling) } }
         return try json([String: String](), status: .accepted)
     }
@@ -84,6 +95,7 @@ extension APIServer {
     private func importImage(_ request: Request) async throws -> Response {
         let name = try name(in: request)
         guard name.digest == nil else { throw APIServer.digestIsNoName }
+        try await authorize(changing: name)
         let store = driver.images.store
         let pieces = request.body.map { Array($0.readableBytesView) }
         let image = try await imageWork { _ in
@@ -112,6 +124,7 @@ extension APIServer {
         guard name.digest == nil || name.digest == reference.name.digest else {
             throw APIServer.digestIsNoName
         }
+        try await authorize(changing: name)
         var access = RegistryAccess()
         access.credentials = body.credentials
         access.authority = body.authority
@@ -137,7 +150,7 @@ extension APIServer {
         defer { driver.images.store.letGo(image) }
         let here = try await imageWork { try await $0.service.store.list() }
         let sizeBytes = here.first { $0.digest == image }?.sizeBytes ?? 0
-        _ = try await ask(.nameImage(name, image, sizeBytes: sizeBytes))
+        _ = try await ask(.nameImage(name, image, sizeBytes: sizeBytes, by: author))
         let entry = try await driver.read { $0.image(named: name) }
         guard let entry, let digest = entry.digest,
             case .imageCopies(let copies) = try await ask(.copyImage(name))
@@ -185,5 +198,6 @@ extension ImageView {
             name: "\(name)", digest: "\(digest)", size: entry.sizeBytes, node: "\(entry.node)",
             named: Quantities.text(WallTime(milliseconds: Int64(clamping: entry.stamp))),
             present: isHere)
+        owner = entry.owner
     }
 }

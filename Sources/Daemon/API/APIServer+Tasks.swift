@@ -20,6 +20,7 @@ extension APIServer {
     func submit(
         _ requested: TaskSpec, id: TaskID?, ack: String?, notices: [String] = []
     ) async throws -> Response {
+        if let id { try await authorize(newID: id) }
         let spec = try await authorized(requested)
         let reply = try await ask(.submit(spec, id: id, ack: try ackLevel(ack)))
         return try await confirm(reply, ack: ack, notices: notices)
@@ -31,6 +32,8 @@ extension APIServer {
         guard case .submitted(let task, let copies) = reply,
             let status = try await driver.read({ $0.task(task) })
         else { throw Refusal(.unavailable, "the submission was not confirmed; try again") }
+        // The other's task may have reached this node only during the request.
+        try checkRepeat(of: task, status.spec)
         let parts = notices + (try await self.notices(on: task, copies: copies, asked: ack))
         return try json(
             SubmitReply(
@@ -110,14 +113,14 @@ extension APIServer {
             guard let task = try await end(of: id, waitAtMost: limit) else {
                 throw APIServer.noTask(fragment)
             }
-            return try json(try await view(of: task))
+            return try json(try await view(of: task).shown(to: caller))
         case .member(let member):
             let task = try await status(of: member, waitAtMost: limit)
             var view = try await view(of: task).naming(member)
             if let entries = task.spec.chunk?.entries {
                 view.member?.entry = await entry(member.index, in: entries.digest)
             }
-            return try json(view)
+            return try json(view.shown(to: caller))
         }
     }
 

@@ -21,6 +21,8 @@ struct APIServer: Sendable {
     var listener: APIListener
     /// Bounds the blobs in memory; the copies of a server, one for each socket, share it.
     let blobBodies: BlobBodies
+    /// What users have uploaded; the copies of a server share it too.
+    let userFiles = UserFiles()
     /// Reads blobs that other nodes store.
     let relay: TreeRelay
     /// Records who did what.
@@ -38,7 +40,7 @@ struct APIServer: Sendable {
     static let waitMax: Duration = .seconds(60)
     /// How many connections one socket has at a time; more wait until others end.
     ///
-    /// Over TLS each source has its share (`ConnectionShares`).
+    /// Over TLS each address has its share, and on the user socket each user (`ConnectionLimit`).
     static let connectionsMax = 4_096
     /// How many connections the kernel holds that are not accepted yet.
     static let backlogMax = 256
@@ -130,14 +132,19 @@ struct APIServer: Sendable {
         }
     }
 
-    /// HTTP/1.1; on a TLS listener, inside TLS and with a connection limit for each source.
+    /// HTTP/1.1, inside TLS if the listener has it, and with a connection limit for each client.
     private var serverBuilder: HTTPServerBuilder {
         HTTPServerBuilder { responder in
             let http = HTTP1Channel(
                 responder: responder,
                 configuration: HTTP1Channel.Configuration(idleTimeout: APIServer.idleMax))
-            guard case .tls(let certificate) = listener else { return http }
-            return SharedChannel(try TLSChannel(http, tlsConfiguration: certificate.configuration))
+            switch listener {
+            case .socket, .openLoopback: return http
+            case .userSocket: return SharedChannel(http, limit: UserConnectionLimit())
+            case .tls(let certificate):
+                let tls = try TLSChannel(http, tlsConfiguration: certificate.configuration)
+                return SharedChannel(tls, limit: AddressConnectionLimit())
+            }
         }
     }
 

@@ -20,6 +20,7 @@ struct TaskListing: Sendable {
     }
 
     private let driver: NodeDriver
+    private let caller: Caller
     private let states: Set<TaskState>
     private let filter: TaskFilter
     /// Any of these submitters; with none, any task.
@@ -31,7 +32,8 @@ struct TaskListing: Sendable {
     private static let partSizeBytes = 64 << 10
 
     /// Reads the request's parameters.
-    init(_ request: Request, driver: NodeDriver) throws {
+    init(_ request: Request, driver: NodeDriver, caller: Caller) throws {
+        self.caller = caller
         let parameters = request.uri.queryParameters
         self.driver = driver
         states = try TaskListing.states(in: parameters)
@@ -63,7 +65,7 @@ struct TaskListing: Sendable {
                 for task in current.found
                 where selects(task.spec.name, task.spec.labels, by: task.spec.submitter) {
                     buffer.writeString(separator)
-                    buffer.writeBytes(try encoder.encode(TaskView(listed: task)))
+                    buffer.writeBytes(try encoder.encode(TaskView(listed: task).shown(to: caller)))
                     separator = isFramed ? "\n" : ","
                     guard buffer.readableBytes >= TaskListing.partSizeBytes else { continue }
                     try await writer.write(buffer)
@@ -131,6 +133,6 @@ struct TaskListing: Sendable {
 
 extension APIServer {
     func list(_ request: Request) async throws -> Response {
-        try await TaskListing(request, driver: driver).response()
+        try await TaskListing(request, driver: driver, caller: caller).response()
     }
 }

@@ -10,6 +10,8 @@ import Runner
 enum APIListener: Sendable {
     /// The local socket: anyone who can open the file has full access.
     case socket
+    /// The local socket of a group, whose members have the role `user`.
+    case userSocket(UserSocket)
     /// Loopback without TLS, by the operator's choice: every local program has full access, except
     /// web pages.
     case openLoopback
@@ -26,6 +28,8 @@ enum APIListener: Sendable {
         case .tls:
             let record = try tokens.holder(request.headers[.authorization], from: context.source)
             return Caller(name: record.name, role: record.role, token: record)
+        case .userSocket(let socket):
+            return try await socket.caller(try await context.peer())
         case .socket:
             let peer = try await context.peer()
             // In a rootless daemon's namespace its own user is 0; only root can also open the socket.

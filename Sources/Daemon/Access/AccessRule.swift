@@ -24,13 +24,22 @@ struct AccessRule: Sendable {
     /// The queue and the cluster's state. The handler hides the details of others' tasks from users.
     static let everyRole = AccessRule(roles: APIRole.allCases)
     static let read = AccessRule(roles: [.read, .submit, .admin])
-    /// Making something new. The handler checks what a user's request refers to.
+    /// Requests that name no task. The handler checks what a user's request refers to.
     static let create = AccessRule(roles: [.user, .submit, .admin])
     static let submit = AccessRule(roles: [.submit, .admin])
     static let admin = AccessRule(roles: [.admin])
 
+    /// The handler keeps a user to its own image names.
+    static let adminOrUser = AccessRule(roles: [.user, .admin])
+
     static let readOwnTask = AccessRule(roles: read.roles) { try await $0.owned(task: $1) }
     static let changeOwnTask = submit { try await $0.owned(task: $1) }
+
+    /// Input for an exec or attach session; its node checks that it is in the task that `{id}` names.
+    static let ownSession = submit { server, id in
+        let task = try await server.owned(task: "\(try server.call(id).container.task)")
+        return Owned(id: id, description: task.description, owner: task.owner)
+    }
 
     /// The roles `submit` and `admin`, and the user who owns what `lookup` finds.
     static func submit(orOwner lookup: @escaping OwnerLookup) -> AccessRule {

@@ -8,7 +8,7 @@ struct Caller: Sendable {
     let role: APIRole
     /// The token that it showed; `nil` where none is needed.
     var token: APITokenRecord?
-    /// The IDs of the process behind a local socket.
+    /// The IDs of the process behind the user socket.
     var peer: UnixAccount?
 
     /// Anyone on an open loopback port; no user or token can have this name.

@@ -62,6 +62,21 @@ struct DaemonOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
+            """
+            Let the members of this Unix group use the node through a local socket. They get the \
+            role user: they submit tasks, see the queue, and act on their own tasks only.
+            """, valueName: "group"))
+    var userGroup: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Socket for --user-group (default: \(APIPaths.userSocket), where the client looks).",
+            valueName: "path"),
+        completion: .file())
+    var userSocket: String?
+
+    @Option(
+        help: ArgumentHelp(
             "Default root file system for tasks (default: the host's).", valueName: "dir"),
         completion: .directory)
     var rootfs: String?
@@ -187,7 +202,7 @@ struct DaemonOptions: ParsableArguments {
         let options: [(String, [String?])] = [
             ("config", config), ("data-dir", [dataDir]), ("name", [name]), ("bind", [bind]),
             ("advertise", [advertise]), ("api", [api]), ("api-cert", [apiCert]),
-            ("api-key", [apiKey]),
+            ("api-key", [apiKey]), ("user-group", [userGroup]), ("user-socket", [userSocket]),
             ("api-insecure-loopback", [apiInsecureLoopback ? "true" : nil]), ("rootfs", [rootfs]),
             ("cpus", [cpus]),
             ("memory", [memory]), ("label", label), ("profile", [profile]),

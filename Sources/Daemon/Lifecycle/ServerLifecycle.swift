@@ -35,12 +35,21 @@ struct ServerLifecycle: Sendable {
         announce: @escaping @Sendable (_ api: String) async -> Void, end: () async -> Void
     ) async throws {
         unlink(socket)
-        let listeners = ListenerBarrier(settings.api == nil ? 1 : 2)
+        // Checked first, so that a failed start does not remove another daemon's socket.
+        do {
+            try settings.userSocket?.clear()
+        } catch {
+            await end()
+            throw error
+        }
+        let listeners = ListenerBarrier(
+            1 + (settings.api == nil ? 0 : 1) + (settings.userSocket == nil ? 0 : 1))
         try await withThrowingTaskGroup(of: Void.self) { group in
             open(listeners, logger, in: &group)
             group.addTask {
                 guard let addresses = await listeners.allOpen() else { return }
                 try restrictSocket()
+                try settings.userSocket?.openToGroup()
                 try await begin()
                 // Catch signals first: one may follow the ready line at once.
                 let signals = await Signals.caught([SIGTERM, SIGINT])
@@ -54,6 +63,7 @@ struct ServerLifecycle: Sendable {
             // Stop the node first: that ends the requests that wait for it, and their connections.
             await end()
             unlink(socket)
+            if let users = settings.userSocket { unlink(users.path) }
             group.cancelAll()
             ServerLifecycle.limitLinger(after: first)
             while let result = await group.nextResult() { _ = result }
@@ -90,10 +100,18 @@ struct ServerLifecycle: Sendable {
         // Hummingbird logs every broken client connection, which is of no use to an operator.
         var quiet = logger
         quiet.logLevel = .critical
-        group.addTask { [server, quiet] in
-            try await ServerLifecycle.naming("socket \(socket)", remedy: "check its directory") {
-                try await server.run(on: .unixDomainSocket(path: socket), logger: quiet) { _ in
-                    listeners.opened(nil)
+        var sockets = [(socket, APIListener.socket, "check its directory")]
+        if let users = settings.userSocket {
+            sockets.append(
+                (users.path, .userSocket(users), "choose another path with --user-socket"))
+        }
+        for (path, listener, remedy) in sockets {
+            server.listener = listener
+            group.addTask { [server, quiet] in
+                try await ServerLifecycle.naming("socket \(path)", remedy: remedy) {
+                    try await server.run(on: .unixDomainSocket(path: path), logger: quiet) { _ in
+                        listeners.opened(nil)
+                    }
                 }
             }
         }

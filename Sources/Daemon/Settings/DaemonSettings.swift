@@ -18,6 +18,8 @@ struct DaemonSettings {
     var isAPIOpen: Bool
     /// The operator's own certificate for the API, and its key; files in PEM.
     var apiCertificate: (certificate: String, key: String)?
+    /// Where the members of a group have the role `user`.
+    var userSocket: UserSocket?
     var rootfs: String?
     var capacity: Resources
     var resources: ResourceSettings
@@ -49,7 +51,8 @@ struct DaemonSettings {
         "data-dir", "name", "bind", "advertise", "api", "rootfs", "cpus", "memory", "label",
         "profile", "allow-volume", "runtime", "retain", "log-level", "log-max", "no-tasks", "token",
         "allow-cap", "allow-host-network", "image-max", "steal-policy", "api-cert", "api-key",
-        "api-insecure-loopback", "token-file", "default-registry", "files-max",
+        "api-insecure-loopback", "token-file", "user-group", "user-socket",
+        "default-registry", "files-max",
     ]
 
     /// Options that may be given several times; in a variable they are parted by commas.
@@ -120,6 +123,8 @@ struct DaemonSettings {
         }
         logLevel = level
         takesTasks = !(try DaemonSettings.flag(last("no-tasks") ?? "false", option: "--no-tasks"))
+        userSocket = try UserSocket(
+            group: last("user-group"), path: last("user-socket"), takesTasks: takesTasks)
         retention = try last("retain").map(DaemonSettings.retention)
         logSizeBytesMax = try DaemonSettings.reading("--log-max") {
             try last("log-max").map { (text) throws(InvalidInput) in try Quantities.bytes(text) }

@@ -136,8 +136,12 @@ package final class BlobStore: @unchecked Sendable {
     }
 
     /// Stores a tree whose blobs were transferred; see `TreeWriter.commit`.
-    package func commit(_ tree: FileTree) async throws(BlobError) {
-        try await commit(tree, of: writer(for: .transfer))
+    ///
+    /// A blob for which `isUsable` is false counts as missing.
+    package func commit(
+        _ tree: FileTree, using isUsable: @escaping @Sendable (BlobDigest) -> Bool = { _ in true }
+    ) async throws(BlobError) {
+        try await commit(tree, of: TreeWriter(store: self, purpose: .transfer, isUsable: isUsable))
     }
 
     /// Commits a writer's tree on one of the store's threads.

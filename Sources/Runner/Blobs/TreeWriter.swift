@@ -16,6 +16,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
 
     private let store: BlobStore
     private let purpose: Purpose
+    private let isUsable: @Sendable (BlobDigest) -> Bool
     private let lock = NSLock()
     /// Guarded by `lock`, like the rest.
     private var pinned: Set<BlobKey> = []
@@ -23,7 +24,11 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
     /// Whether there was no room for the tree, so that its blobs are not worth keeping.
     private var isRefused = false
 
-    init(store: BlobStore, purpose: Purpose) {
+    init(
+        store: BlobStore, purpose: Purpose,
+        isUsable: @escaping @Sendable (BlobDigest) -> Bool = { _ in true }
+    ) {
+        self.isUsable = isUsable
         self.store = store
         self.purpose = purpose
     }
@@ -127,7 +132,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         do throws(BlobError) {
             try source.forEachBlob(of: tree.digest) { digest in
                 pin(digest)
-                guard let place = store.trees.locate(digest) else {
+                guard isUsable(digest), let place = store.trees.locate(digest) else {
                     throw BlobError(.notFound, "blob \(digest) is not on this node")
                 }
                 if keys.insert(BlobKey(digest)).inserted { diskBytes += place.diskBytes }

@@ -127,6 +127,7 @@ struct BundleWriter {
             root: .init(path: paths.rootfs, readonly: spec.options.isRootReadOnly),
             process: process(plan, paths.id), mounts: mounts(plan, paths), linux: linux,
             annotations: rights.compiled.map { [SeccompFilter.annotation: $0] } ?? [:])
+        document.annotations[BundleWriter.accountAnnotation] = spec.account.map { "\($0.user)" }
         addDevices(of: plan, paths, to: &document)
         return document
     }

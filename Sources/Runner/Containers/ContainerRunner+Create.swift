@@ -16,7 +16,8 @@ extension ContainerRunner {
             try prepare(paths)
             keepLog(id)
             // Large images take their time: others are made meanwhile.
-            var spec = try resolve(try bundles.settleRoot(of: wanted), paths, &notes)
+            let settled = try bundles.confined(try bundles.settleRoot(of: wanted))
+            var spec = try resolve(settled, paths, &notes)
             let edits = try claim(devices, for: paths)
             spec.environment = edits.environment(between: spec.environment, and: wanted.environment)
             if spec.options.hasUserNamespace { letThrough(to: paths) }
@@ -26,6 +27,7 @@ extension ContainerRunner {
                 plan = try plan.mountingWork(paths.work, for: spec)
             }
             try bundles.checkSettings(plan)
+            try bundles.checkAccount(of: plan, isRootOnHost: wanted.rootfs.directoryPath != nil)
             if plan.work == nil { try bundles.checkProgram(plan) }
             notes += try bundles.checkDevices(plan)
             try recordDevices(of: plan, paths)

@@ -21,11 +21,21 @@ struct ExecProcessSpec {
             let settings = description["env"] as? [String],
             let directory = description["cwd"] as? String
         else { throw RunnerError("could not read the container's OCI configuration") }
-        // All that is mounted there, too.
-        let tree = RootTree("/proc/\(process)/root")
         var user = ProcessUser(description["user"] as? [String: Any] ?? [:])
+        let annotations = document["annotations"] as? [String: Any]
+        let account = annotations?[BundleWriter.accountAnnotation].map { _ in
+            UnixAccount(user: user.user, group: user.group, otherGroups: user.otherGroups)
+        }
+        // All that is mounted there, too.
+        let tree = RootTree("/proc/\(process)/root", as: account)
         var added = program.environment + [mark]
-        if let wanted = program.user {
+        if let wanted = program.user, account != nil {
+            guard (try? tree.user(wanted))?.user == user.user else {
+                throw RunnerError(
+                    "cannot run as \(wanted): everything in this task runs as its submitter, UID "
+                        + "\(user.user), because it uses files of the node; remove --user")
+            }
+        } else if let wanted = program.user {
             user = try tree.user(wanted)
             try BundleWriter.checkUser(user, node)
             let deviceGroups = DeviceRecord.read(paths, DeviceInventory())?.groups ?? []
@@ -38,7 +48,9 @@ struct ExecProcessSpec {
         if program.terminal != nil { added.insert("TERM=xterm", at: 0) }
         let environment = BundleWriter.merge(settings, added)
         let place = program.workingDirectory ?? directory
-        guard place.hasPrefix("/"), tree.entry(place)?.isDirectory == true else {
+        // An image may start its program below a directory that is closed to the account.
+        let isTasksOwn = account != nil && Files.linkTarget("/proc/\(process)/cwd") == place
+        guard place.hasPrefix("/"), isTasksOwn || tree.entry(place)?.isDirectory == true else {
             throw RunnerError("the working directory \(place) is not a directory in the container")
         }
         try BundleWriter.find(

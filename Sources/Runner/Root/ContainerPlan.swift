@@ -33,7 +33,7 @@ struct ContainerPlan {
         self.hostBinds = hostBinds
         self.volumeSources = volumeSources
         self.devices = devices
-        var tree = RootTree(lower)
+        var tree = RootTree(lower, as: spec.account)
         account = try TaskAccount(spec.options.user, in: tree)
         for path in hostBinds { tree.mount(Files.realPath(path), at: path, isReadOnly: true) }
         self.devices.fit(into: &tree)
@@ -45,6 +45,7 @@ struct ContainerPlan {
             tree.mount(nil, at: tmpfs.target, isReadOnly: false)
         }
         for (volume, source) in zip(spec.volumes, volumeSources) {
+            try tree.checkAccountReaches(volume.target, ifIn: volumeSources)
             tree.mount(source, at: volume.target, isReadOnly: volume.isReadOnly)
         }
         self.tree = tree

@@ -25,12 +25,19 @@ struct LayerFiles {
                 chmod("\(settings)/\(name)", 0o644)
             }
         }
-        if lower.entry("/tmp")?.mode != S_IFDIR | 0o1777, let tmp = try makeDirectory("/tmp") {
+        // A directory in the layer overrides the mode and owner of the one below it, so a link
+        // or a home in a user's root file system must not open another's directory.
+        let isTmpSafe = plan.spec.account == nil || lower.resolve("/tmp") == ["tmp"]
+        if isTmpSafe, lower.entry("/tmp")?.mode != S_IFDIR | 0o1777,
+            let tmp = try makeDirectory("/tmp")
+        {
             chmod(tmp, 0o1777)
         }
         let user = plan.account.user
         // An image may name a home that cannot exist; docker runs such a task, too.
-        if plan.tree.entry(user.home) == nil, let home = try? makeDirectory(user.home) {
+        if plan.tree.entry(user.home) == nil, lower.entry(user.home) == nil,
+            let home = try? makeDirectory(user.home)
+        {
             _ = chown(home, user.user, user.group)
             chmod(home, 0o700)
         }

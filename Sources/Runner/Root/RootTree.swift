@@ -1,5 +1,6 @@
 import CShims
 import Glibc
+import Model
 
 /// A directory tree that a task will have as its root: its links lead nowhere else.
 struct RootTree {
@@ -13,6 +14,8 @@ struct RootTree {
     }
 
     let path: String
+    /// Whose permissions apply to every look at a file; `nil` for the daemon's.
+    let account: UnixAccount?
     /// In the order in which the runtime mounts them: a later one hides an earlier one.
     private(set) var mounts: [Mount] = []
 
@@ -26,7 +29,8 @@ struct RootTree {
     private static let noexecFlag: UInt = 8
 
     /// The host's own root for "".
-    init(_ path: String) {
+    init(_ path: String, as account: UnixAccount? = nil) {
+        self.account = account
         self.path = path.isEmpty ? "/" : path
     }
 
@@ -107,6 +111,16 @@ struct RootTree {
         return Files.read(from: file, offset: 0, limit: limit)
     }
 
+    /// Whether the tree's account may list and enter a directory.
+    func canList(_ path: String) -> Bool {
+        guard let (file, _) = open(path + "/.", O_RDONLY | O_DIRECTORY) else { return false }
+        close(file)
+        return true
+    }
+
+    /// The host's directory that holds a path once all links are followed.
+    func base(of path: String) -> String? { resolve(path).flatMap(place(of:))?.base }
+
     /// The host's directory that holds a resolved path, and the path within it; `nil` in an empty
     /// file system.
     private func place(of resolved: [String]) -> (base: String, rest: [String])? {
@@ -130,7 +144,12 @@ struct RootTree {
         } else {
             let directory = Glibc.open(base, RootTree.pathOnly | O_DIRECTORY | O_CLOEXEC)
             guard directory >= 0 else { return nil }
-            file = magpie_open_inside(directory, rest, flags, 0)
+            file =
+                account.map {
+                    magpie_open_inside_as(
+                        directory, rest, flags, $0.user, $0.group, $0.otherGroups,
+                        $0.otherGroups.count)
+                } ?? magpie_open_inside(directory, rest, flags, 0)
             close(directory)
         }
         return file >= 0 ? (file, base != path) : nil

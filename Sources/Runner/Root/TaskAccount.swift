@@ -1,3 +1,5 @@
+import Model
+
 /// The user that a task runs as, with the entries that its root file system lacks for that user.
 ///
 /// Programs such as `whoami`, git, ssh and Java fail for a user without a name or a home.
@@ -8,12 +10,21 @@ struct TaskAccount {
     /// The new content of `/etc/group`; `nil` when the existing file will do.
     let group: [UInt8]?
 
-    /// Looks `USER[:GROUP]` up in a tree; `nil` stands for root.
+    /// Looks `USER[:GROUP]` up in a tree; `nil` stands for root. The tree's account overrides it.
     ///
     /// - Throws: `RunnerError` for a name that the tree does not know.
     init(_ wanted: String?, in tree: RootTree) throws(RunnerError) {
         var user = ProcessUser.root
-        if let wanted { user = try tree.user(wanted) }
+        if let account = tree.account {
+            // The root file system is the submitter's choice, so it has a say in the home alone.
+            let passwd = tree.read("/etc/passwd", limit: UserLookup.fileSizeBytesMax) ?? []
+            let lookup = UserLookup(passwd: String(decoding: passwd, as: UTF8.self), group: "")
+            user = ProcessUser(
+                user: account.user, group: account.group, otherGroups: account.otherGroups,
+                home: (try? lookup.find("\(account.user)"))?.home ?? "/")
+        } else if let wanted {
+            user = try tree.user(wanted)
+        }
         let name = user.user == 0 ? "root" : "user\(user.user)"
         let home = user.user == 0 ? "/root" : "/home/\(name)"
         passwd = TaskAccount.adding(

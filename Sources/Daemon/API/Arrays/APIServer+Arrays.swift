@@ -7,10 +7,10 @@ import Model
 /// The chunks and members of arrays.
 extension APIServer {
     static let arrayRoutes = [
-        APIRoute(.get, APIPaths.chunks("{id}"), .read) { server, request, id in
+        APIRoute(.get, APIPaths.chunks("{id}"), .readOwnTask) { server, request, id in
             try ChunkStream(try await server.array(id), request, driver: server.driver).response
         },
-        APIRoute(.get, APIPaths.chunkLogs("{id}", chunks: "{numbers}"), .read) {
+        APIRoute(.get, APIPaths.chunkLogs("{id}", chunks: "{numbers}"), .readOwnTask) {
             try await $0.chunkLogs($1, $2)
         },
     ]
@@ -61,7 +61,7 @@ extension APIServer {
         var chunk = try await self.chunk(member.chunk)
         while true {
             let status = member.status(in: chunk, trace: await trace(of: member, in: chunk))
-            let view = TaskView(status).naming(member)
+            let view = TaskView(status).naming(member).shown(to: caller)
             try await write(
                 view == last
                     ? ServerSentEvent.keepAlive : try ServerSentEvent.bytes(of: view, as: "task"))

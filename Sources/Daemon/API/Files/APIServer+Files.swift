@@ -9,16 +9,16 @@ import Runner
 /// The files of tasks: uploads, copies on other nodes, snapshots and downloads.
 extension APIServer {
     static let fileRoutes = [
-        APIRoute(.post, APIPaths.missingBlobs, .submit) { server, request, _ in
+        APIRoute(.post, APIPaths.missingBlobs, .create) { server, request, _ in
             try await server.missingBlobs(request)
         },
-        APIRoute(.put, APIPaths.blobs + "/{id}", .submit) { try await $0.putBlob($1, $2) },
-        APIRoute(.get, APIPaths.blobs + "/{id}", .read) { try await $0.getBlob($1, $2) },
-        APIRoute(.post, APIPaths.trees, .submit) { server, request, _ in
+        APIRoute(.put, APIPaths.blobs + "/{id}", .create) { try await $0.putBlob($1, $2) },
+        APIRoute(.get, APIPaths.blobs + "/{id}", .everyRole) { try await $0.getBlob($1, $2) },
+        APIRoute(.post, APIPaths.trees, .create) { server, request, _ in
             try await server.commitTree(request)
         },
-        APIRoute(.post, APIPaths.trees + "/{id}/copies", .submit) { try await $0.copyTree($1, $2) },
-        APIRoute(.post, APIPaths.task("{id}") + "/snapshot", .submit) {
+        APIRoute(.post, APIPaths.trees + "/{id}/copies", .create) { try await $0.copyTree($1, $2) },
+        APIRoute(.post, APIPaths.task("{id}") + "/snapshot", .changeOwnTask) {
             try await $0.snapshot($1, $2)
         },
     ]
@@ -37,7 +37,10 @@ extension APIServer {
         let digests = try list.digests.map { try APIServer.digest($0, in: "digests") }
         // Every upload begins here, so nothing is sent for a task that would be refused.
         if let refusal = try await driver.read({ $0.filesRefusal }) { throw refusal }
-        let missing = await driver.blobs.store.missing(digests)
+        // A user must not learn what others have stored.
+        let usable = digests.filter(mayUse(blob:))
+        let present = Set(usable).subtracting(await driver.blobs.store.missing(usable))
+        let missing = digests.filter { !present.contains($0) }
         return try json(BlobList(digests: missing.map(\.description)))
     }
 
@@ -46,13 +49,15 @@ extension APIServer {
         try await blobBodies.receive(request, on: connection) { bytes in
             try await blobWork { try await $0.put(bytes, as: digest) }
         }
+        grant(.blob, digest)
         return Response(status: .noContent)
     }
 
     private func commitTree(_ request: Request) async throws -> Response {
         let view: TreeView = try await decode(request)
         let tree = try view.tree()
-        try await blobWork { try await $0.commit(tree) }
+        try await blobWork { try await $0.commit(tree) { mayUse(blob: $0) } }
+        grant(.tree, tree.digest)
         return try json(TreeView(tree), status: .created)
     }
 
@@ -60,6 +65,7 @@ extension APIServer {
         let tree = try APIServer.digest(inPath: id)
         let body: TreeCopyRequest = try await decode(request)
         let ack = try ackLevel(body.ack)
+        guard try await mayUse(tree: tree) else { throw foreign(tree) }
         guard await driver.blobs.store.has(tree: tree) else {
             throw Refusal(.notFound, "tree \(tree.short) is not on this node; upload it again")
         }
@@ -85,7 +91,10 @@ extension APIServer {
     private func getBlob(_ request: Request, _ id: String) async throws -> Response {
         let digest = try APIServer.digest(inPath: id)
         let tree = try APIServer.digest(request.uri.queryParameters.get("tree") ?? "", in: "tree")
-        return try await blobBodies.response(on: connection) { try await blob(digest, of: tree) }
+        return try await blobBodies.response(on: connection) {
+            try await authorizeReading(digest, of: tree)
+            return try await blob(digest, of: tree)
+        }
     }
 
     /// One blob of a tree, from this node's store or from a node that has it.
@@ -114,6 +123,7 @@ extension APIServer {
         let id = try await container(fragment, for: .snapshot)
         guard case .snapshot(let tree) = try await ask(.snapshot(id, path: path?.description))
         else { throw Refusal(.unavailable, "the snapshot request got no response; try again") }
+        grant(.tree, tree.digest)
         return try json(TreeView(tree))
     }
 

@@ -1,0 +1,33 @@
+import ControlAPI
+import Foundation
+import Glibc
+
+/// Finds the socket of the daemon on this machine.
+enum LocalSocket {
+    /// The socket of the user's own daemon, or else the one that a daemon offers to a group.
+    static func find(
+        _ environment: [String: String], user: uid_t = geteuid(),
+        shared: String = APIPaths.userSocket
+    ) -> String {
+        if let directory = environment["MAGPIE_DATA_DIR"], !directory.isEmpty {
+            return "\(directory)/api.sock"
+        }
+        if user == 0 { return "/var/lib/magpie/api.sock" }
+        let own = "\(environment["HOME"] ?? "/")/.local/share/magpie/api.sock"
+        return access(own, F_OK) != 0 && access(shared, F_OK) == 0 ? shared : own
+    }
+
+    /// What to do when the socket of `node`, which is `unix:PATH`, denies access.
+    static func remedy(forDenied node: String) -> String {
+        let path = String(node.dropFirst("unix:".count))
+        guard let file = try? FileManager.default.attributesOfItem(atPath: path),
+            (file[.posixPermissions] as? Int ?? 0) & 0o020 != 0,
+            let group = file[.groupOwnerAccountName] ?? file[.groupOwnerAccountID]
+        else {
+            return "Run the client as the same user as the daemon, or ask for a daemon with "
+                + "--user-group"
+        }
+        return "Only members of the group \(group) may use it; ask an "
+            + "administrator to add you, then log in again"
+    }
+}

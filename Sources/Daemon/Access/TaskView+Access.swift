@@ -1,0 +1,15 @@
+import ControlAPI
+
+extension TaskView {
+    /// The view that a caller may see: of another's task, a user gets only its line in the queue.
+    ///
+    /// Reasons are left out because they quote the task's paths and the runtime's errors.
+    func shown(to caller: Caller) -> TaskView {
+        guard !caller.maySeeDetails(of: submitter) else { return self }
+        var view = self
+        (view.spec, view.outputs, view.reason) = (nil, nil, "")
+        view.member?.entry = nil
+        for index in view.attempts.indices { view.attempts[index].reason = "" }
+        return view
+    }
+}

@@ -1,0 +1,59 @@
+import Model
+import Synchronization
+
+/// Which blobs and trees each user has uploaded to this node or was allowed to read, recently.
+///
+/// The blob store is shared and addressed by content, so a digest alone must not open it: a user
+/// may name only content that it has shown to have. What is forgotten is uploaded again.
+final class UserFiles: Sendable {
+    /// What a digest stands for. A tree's root blob alone is no proof of having the tree.
+    enum Kind { case blob, tree }
+
+    /// Keyed 64-bit hashes of user, kind and digest; `older` is dropped when `newer` is full.
+    private struct Generations {
+        var newer: Set<Int> = []
+        var older: Set<Int> = []
+    }
+
+    /// How many entries are always remembered; a tree of 1 TiB has up to about two million blobs.
+    static let rememberedCount = 3_000_000
+
+    private let generations = Mutex(Generations())
+    private let salt = UInt64.random(in: .min ... .max)
+    private let capacity: Int
+
+    init(capacity: Int = UserFiles.rememberedCount) {
+        self.capacity = capacity
+    }
+
+    func add(_ kind: Kind, _ digest: BlobDigest, for user: String) {
+        let key = key(kind, digest, user)
+        generations.withLock { keep(key, in: &$0) }
+    }
+
+    /// Whether the user has it; if so, it counts as added just now.
+    func has(_ kind: Kind, _ digest: BlobDigest, for user: String) -> Bool {
+        let key = key(kind, digest, user)
+        return generations.withLock { generations in
+            if generations.newer.contains(key) { return true }
+            guard generations.older.contains(key) else { return false }
+            keep(key, in: &generations)
+            return true
+        }
+    }
+
+    private func keep(_ key: Int, in generations: inout Generations) {
+        generations.newer.insert(key)
+        guard generations.newer.count >= capacity else { return }
+        generations = Generations(older: generations.newer)
+    }
+
+    private func key(_ kind: Kind, _ digest: BlobDigest, _ user: String) -> Int {
+        var hasher = Hasher()
+        hasher.combine(salt)
+        hasher.combine(kind)
+        hasher.combine(digest)
+        hasher.combine(user)
+        return hasher.finalize()
+    }
+}

@@ -1,0 +1,296 @@
+import AsyncHTTPClient
+import Cluster
+import ControlAPI
+import FileTrees
+import Foundation
+import HTTPTypes
+import Model
+import NIOCore
+import NIOHTTP1
+import Runner
+import Testing
+
+@testable import Daemon
+
+/// What each role may do on every route, and the ways around that a user must not find.
+@Suite(.timeLimit(.minutes(2))) struct AccessTableTests {
+    /// The callers; `{id}` always names something of alice's.
+    private static let callers: [(name: String, role: APIRole)] = [
+        ("reader", .read), ("bob", .user), ("alice", .user), ("ci", .submit), ("boss", .admin),
+    ]
+
+    /// Who is admitted to each route; everybody else must get 403.
+    private static let table: [(admitted: String, routes: [String])] = [
+        (
+            "reader bob alice ci boss",
+            [
+                "GET /healthz", "GET /readyz", "GET /openapi.json", "GET /v1/access",
+                "GET /v1/nodes", "GET /v1/events", "GET /v1/tasks", "GET /v1/tasks/{id}",
+                "GET /v1/tasks/{id}/why", "GET /v1/tasks/{id}/events", "GET /v1/images",
+                "GET /v1/images/lookup",
+            ]
+        ),
+        (
+            "reader alice ci boss",
+            [
+                "GET /v1/tasks/{id}/logs", "GET /v1/tasks/{id}/stats", "GET /v1/tasks/{id}/chunks",
+                "GET /v1/tasks/{id}/chunks/{numbers}/logs", "GET /v1/blobs/{id}",
+            ]
+        ),
+        (
+            "bob alice ci boss",
+            [
+                "POST /v1/tasks", "POST /v1/tasks/cancel", "POST /v1/blobs/missing",
+                "PUT /v1/blobs/{id}", "POST /v1/trees",
+            ]
+        ),
+        (
+            "alice ci boss",
+            [
+                "POST /v1/tasks/{id}/cancel", "POST /v1/tasks/{id}/retry",
+                "POST /v1/tasks/{id}/exec", "POST /v1/tasks/{id}/attach",
+                "POST /v1/tasks/{id}/signal", "POST /v1/tasks/{id}/snapshot",
+                "POST /v1/calls/{id}/input", "POST /v1/calls/{id}/resize",
+                "POST /v1/trees/{id}/copies", "POST /v1/images", "POST /v1/images/pull",
+            ]
+        ),
+        ("alice boss", ["DELETE /v1/images"]),
+        ("reader ci boss", ["GET /metrics"]),
+        (
+            "boss",
+            [
+                "POST /v1/images/prune", "POST /v1/nodes/{id}/forget", "POST /v1/nodes/{id}/evict",
+                "GET /v1/tokens", "POST /v1/tokens", "POST /v1/tokens/{id}/revoke",
+                "GET /v1/api-tokens", "POST /v1/api-tokens", "POST /v1/api-tokens/{id}/revoke",
+                "POST /v1/leave", "POST /v1/lock/recover", "POST /v1/key/rotate",
+            ]
+        ),
+    ]
+
+    /// A node, and a token for each caller.
+    private struct Team {
+        let api: TestAPI
+        var tokens: [String: String] = [:]
+
+        init(_ api: TestAPI) throws {
+            self.api = api
+            for (name, role) in callers {
+                tokens[name] = try api.tokens.make(role, name: name, lifetime: .seconds(600)).text
+            }
+        }
+
+        /// Sends `METHOD PATH`, and returns once the response has begun.
+        func send(_ name: String, _ line: String, _ body: [UInt8]) async throws
+            -> HTTPClientResponse
+        {
+            let words = line.split(separator: " ").map(String.init)
+            var request = HTTPClientRequest(url: api.base + words[1])
+            request.method = HTTPMethod(rawValue: words[0])
+            request.headers.add(name: "authorization", value: "Bearer \(tokens[name] ?? "")")
+            if words[0] != "GET" { request.body = .bytes(body) }
+            return try await api.http.execute(request, timeout: .seconds(60))
+        }
+
+        func ask(_ name: String, _ line: String, _ body: String = "{}") async throws
+            -> TestAPI.Answer
+        {
+            let response = try await send(name, line, Array(body.utf8))
+            return TestAPI.Answer(
+                status: Int(response.status.code), headers: response.headers,
+                text: String(buffer: try await response.body.collect(upTo: 1 << 20)))
+        }
+
+        func submit(_ name: String, _ fields: String = #""name":"job""#, id: String? = nil)
+            async throws -> TestAPI.Answer
+        {
+            let chosen = id.map { #""id":"\#($0)","# } ?? ""
+            return try await ask(
+                name, "POST /v1/tasks", #"{\#(chosen)"spec":{"command":["true"],\#(fields)}}"#)
+        }
+
+        /// Submits a task and cancels it, so that no request waits for it.
+        func ended(_ name: String, _ fields: String) async throws -> String {
+            let id = try await submit(name, fields).value(SubmitReply.self).task.id
+            #expect(try await ask(name, "POST /v1/tasks/\(id)/cancel").status == 202)
+            _ = try await ask(name, "GET /v1/tasks/\(id)?wait=30")
+            return id
+        }
+
+        /// Uploads a tree of one file; `json` describes it, and `data` is the blob with the text.
+        func upload(_ name: String, _ text: String) async throws -> (
+            tree: BlobDigest, json: String, data: BlobDigest
+        ) {
+            let file = FileManager.default.temporaryDirectory.path + "/magpie-file-\(UUID())"
+            try Data(text.utf8).write(to: URL(fileURLWithPath: file))
+            defer { try? FileManager.default.removeItem(atPath: file) }
+            let blobs = MemoryBlobs()
+            let tree = try TreePacker.pack(
+                [PackSource(path: file, destination: try TreePath("f"))], into: blobs
+            ).tree
+            for digest in blobs.digests {
+                #expect(
+                    try await send(name, "PUT /v1/blobs/\(digest)", blobs[digest] ?? []).status
+                        == .noContent)
+            }
+            let json = String(decoding: try JSONEncoder().encode(TreeView(tree)), as: UTF8.self)
+            #expect(try await ask(name, "POST /v1/trees", json).status == 201)
+            var data = tree.digest
+            try TreeManifest(root: tree.digest, from: blobs).forEachDataBlob(from: blobs) {
+                data = $0
+            }
+            return (tree.digest, json, data)
+        }
+    }
+
+    @Test func `every route admits the callers in its row, and refuses the others`() async throws {
+        let listed = Self.table.flatMap(\.routes).sorted()
+        #expect(listed == APIServer.routes.map { "\($0.method) \($0.path)" }.sorted())
+        try await TestAPI.run(isSecure: true) { api in
+            let team = try Team(api)
+            let files = try await team.upload("alice", "secret")
+            let task = try await team.ended("alice", #""name":"job""#)
+            let array = try await team.ended("alice", #""array":{"indices":"0-1"}"#)
+            let session =
+                "1-\(String(repeating: "0", count: 32))-\(ContainerID(task: try #require(TaskID(task)), token: FencingToken(generation: 1, index: 1)))"
+            let ids = [
+                "tasks": [task, String(task.suffix(10)), array, "\(array)_1"], "calls": [session],
+                "blobs": ["\(files.data)?tree=\(files.tree)"], "trees": ["\(files.tree)"],
+            ]
+            for (admitted, route) in Self.table.flatMap({ row in
+                row.routes.map { (row.admitted, $0) }
+            }) {
+                let kind = String(route.split(separator: "/").dropFirst(2).first ?? "")
+                for (name, _) in Self.callers {
+                    let isAdmitted = admitted.split(separator: " ").contains(name[...])
+                    // These two would end the node.
+                    if isAdmitted, route.hasSuffix("/leave") || route.hasSuffix("/recover") {
+                        continue
+                    }
+                    if kind == "images" { try await Self.nameImage(api) }
+                    for id in route.contains("{id}") ? ids[kind] ?? ["ff"] : [""] {
+                        let line = route.replacing("{id}", with: id).replacing(
+                            "{numbers}", with: "0")
+                        let body =
+                            route.hasSuffix("/pull")
+                            ? #"{"reference":"tool","credentials":"bad"}"# : "{}"
+                        let status = try await team.send(
+                            name, line + (kind == "images" ? "?name=tool" : ""), Array(body.utf8)
+                        ).status
+                        #expect(
+                            (status == .forbidden) != isAdmitted && status != .unauthorized,
+                            "\(line) as \(name): \(status)")
+                    }
+                }
+            }
+        }
+    }
+
+    private static func nameImage(_ api: TestAPI) async throws {
+        let alice = ImageAuthor(name: "alice", isRestricted: false)
+        let (name, digest) = (try #require(ImageName("tool")), ImageDigest(of: [1]))
+        _ = try await api.driver.request(.nameImage(name, digest, sizeBytes: 1, by: alice))
+    }
+
+    @Test func `a digest does not open another user's files`() async throws {
+        try await TestAPI.run(isSecure: true) { api in
+            let team = try Team(api)
+            let (hers, his) = (
+                try await team.upload("alice", "secret"), try await team.upload("bob", "own")
+            )
+            let inputs = #""files":{"inputs":\#(hers.json)}"#
+            let task = try await team.submit("alice", inputs).value(SubmitReply.self).task.id
+            let imports = #""files":{},"dependencies":[{"task":"\#(task)","upload":""}]"#
+            let list = #"{"digests":["\#(hers.data)"]}"#
+            #expect(
+                try await team.ask("alice", "POST /v1/blobs/missing", list).value(BlobList.self)
+                    .digests == [])
+            #expect(
+                try await team.ask("bob", "POST /v1/blobs/missing", list).value(BlobList.self)
+                    .digests.count == 1)
+            #expect(
+                try await team.ask("bob", "GET /v1/blobs/\(his.data)?tree=\(his.tree)").status
+                    == 200)
+            #expect(
+                try await team.ask("bob", "GET /v1/blobs/\(hers.data)?tree=\(his.tree)").status
+                    == 404)
+            #expect(try await team.ask("bob", "POST /v1/trees", hers.json).status == 409)
+            for fields in [inputs, imports, #""array":{"indices":"0","entries":\#(hers.json)}"#] {
+                #expect(try await team.submit("bob", fields).status == 403, "\(fields)")
+            }
+            #expect(try await team.submit("alice", imports).status == 201)
+            #expect(
+                try await team.submit("bob", #""dependencies":[{"task":"\#(task)"}]"#).status == 201
+            )
+        }
+    }
+
+    @Test func `a user sees another's task only as a line in the queue, and cancels only its own`()
+        async throws
+    {
+        try await TestAPI.run(isSecure: true) { api in
+            let team = try Team(api)
+            let fields = #""name":"job","environment":["KEY=secret"]"#
+            let hers = try await team.submit("alice", fields).value(SubmitReply.self).task
+            let his = try await team.submit("bob").value(SubmitReply.self).task
+            #expect([hers.submitter, his.submitter] == ["alice", "bob"])
+            for (name, role) in Self.callers {
+                let view = try await team.ask(name, "GET /v1/tasks/\(hers.id)").value(TaskView.self)
+                #expect((view.spec == nil) == (name == "bob"), "\(name)")
+                let access = try await team.ask(name, "GET /v1/access").value(AccessView.self)
+                #expect(access.name == name && access.role == role)
+            }
+            // The answer to a repeated ID must not confirm a guess at the environment.
+            let guess = try await team.submit("bob", fields, id: hers.id)
+            #expect(
+                try await guess.text == team.submit("bob", id: hers.id).text && guess.status == 409)
+            for name in ["alice", "ci"] {
+                let again = try await team.submit(name, fields, id: hers.id).value(SubmitReply.self)
+                #expect(again.task.submitter == "alice")
+            }
+            #expect(
+                try await team.submit("bob", id: "01900000-0000-8000-8000-000000000000").status
+                    == 400)
+            #expect(try await team.submit("bob", #""submitter":"alice""#).status == 400)
+            #expect(
+                try await team.ask("bob", "POST /v1/tasks/cancel", #"{"submitter":"alice"}"#).status
+                    == 403)
+            let canceled = try await team.ask("bob", "POST /v1/tasks/cancel", #"{"names":["job"]}"#)
+                .text
+            #expect(canceled.contains(his.id) && !canceled.contains(hers.id))
+        }
+    }
+
+    @Test func `only admins go above priority 0, and a user token needs an account for volumes`()
+        async throws
+    {
+        try await TestAPI.run(isSecure: true) { api in
+            var team = try Team(api)
+            let urgent = try await team.ended("boss", #""priority":1"#)
+            for name in ["alice", "ci"] {
+                #expect(try await team.submit(name, #""priority":1"#).status == 403)
+                #expect(try await team.submit(name, #""priority":-1"#).status == 201)
+            }
+            #expect(try await team.ask("ci", "POST /v1/tasks/\(urgent)/retry").status == 403)
+            #expect(try await team.submit("bob", #""cap_add":["SYS_ADMIN"]"#).status == 403)
+            let volume = #""volumes":["/data:/data"]"#
+            for (name, status) in [("no-such-account", 403), ("root", 403), ("nobody", 201)] {
+                team.tokens[name] = try api.tokens.make(.user, name: name, lifetime: .seconds(600))
+                    .text
+                #expect(try await team.submit(name, volume).status == status, "\(name)")
+            }
+        }
+    }
+
+    @Test func `a user's oldest uploads are forgotten, unless they are used`() {
+        let files = UserFiles(capacity: 2)
+        let digests = (0..<4).map { BlobDigest(hashing: [$0]) }
+        for digest in digests {
+            files.add(.blob, digest, for: "alice")
+            #expect(files.has(.blob, digests[0], for: "alice"))
+        }
+        #expect(!files.has(.blob, digests[1], for: "alice"))
+        #expect(
+            !files.has(.tree, digests[0], for: "alice") && !files.has(.blob, digests[0], for: "bob")
+        )
+    }
+}
