@@ -27,7 +27,7 @@ import Testing
                 "GET /healthz", "GET /readyz", "GET /openapi.json", "GET /v1/access",
                 "GET /v1/nodes", "GET /v1/events", "GET /v1/tasks", "GET /v1/tasks/{id}",
                 "GET /v1/tasks/{id}/why", "GET /v1/tasks/{id}/events", "GET /v1/images",
-                "GET /v1/images/lookup",
+                "GET /v1/images/lookup", "GET /v1/usage",
             ]
         ),
         (

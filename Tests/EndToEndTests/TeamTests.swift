@@ -81,7 +81,8 @@ struct TeamTests {
             "cd \(home)/open && client run -d --upload in --array 0-1 sh -c 'tee out$MAGPIE_ARRAY_INDEX < in'"
         )
         let running = try await alice.output(
-            "cd \(home)/open && client run -d --upload in sh -c 'cp in out; echo up; sleep 600'")
+            "cd \(home)/open && client run -d --name job --upload in sh -c 'cp in out; echo up; sleep 600'"
+        )
         try await eventually("alice's task runs") {
             try await alice.run("client logs \(running)").output == "up\n"
         }
@@ -103,6 +104,9 @@ struct TeamTests {
         #expect(try await alice.output("client status \(done)_1 -o json").contains("sha256:"))
         let seen = try await bob.output("client status \(done)_1 -o json; client list -o json")
         #expect(seen.contains(running) && !seen.contains("sha256:"))
+        // A name means one's own task, although the other's is newer.
+        try await bob.output("client run --name job true")
+        #expect(try await alice.output("client logs job") == "up")
         try await alice.output("client cancel \(running)")
     }
 

@@ -7,7 +7,7 @@ extension Connection {
     /// The task that a person means by an ID, a part of one, or a name.
     ///
     /// An ID wins over a name. Of several tasks with the name it is the newest, and a note on standard
-    /// error says so.
+    /// error says so. For the role `user`, its own tasks come before those of others.
     func findTask(_ idOrName: String) async throws -> TaskView {
         var failure = ServerError(
             status: 404, code: "not_found",
@@ -20,8 +20,14 @@ extension Connection {
                 failure = error
             }
         }
-        let named = try await tasks(TaskFilter(names: [idOrName]), window: TaskWindow(limit: 1)) {
-            $0.id
+        let (filter, newest) = (TaskFilter(names: [idOrName]), TaskWindow(limit: 1))
+        var named = try await tasks(filter, window: newest) { $0.id }
+        if named.omittedCount > 0,
+            let access = try? await ask(.GET, APIPaths.access, as: AccessView.self),
+            access.role == .user
+        {
+            let own = try await tasks(filter, submitter: access.name, window: newest) { $0.id }
+            if !own.items.isEmpty { named = own }
         }
         guard let id = named.items.first else { throw failure }
         if named.omittedCount > 0 {
@@ -34,11 +40,14 @@ extension Connection {
 
     /// What `keep` makes of each matching task within a window, and how many are outside it.
     func tasks<Item>(
-        in states: [TaskState] = [], _ filter: TaskFilter, window: TaskWindow,
+        in states: [TaskState] = [], _ filter: TaskFilter, submitter: String? = nil,
+        window: TaskWindow,
         keeping keep: (TaskView) -> Item
     ) async throws -> (items: [Item], omittedCount: Int) {
         var items: [Item] = []
-        let omittedCount = try await forEachTask(in: states, filter, window: window) {
+        let omittedCount = try await forEachTask(
+            in: states, filter, submitter: submitter, window: window
+        ) {
             items.append(keep($0))
         }
         return (items, omittedCount)

@@ -9,16 +9,16 @@ extension NodeRequest {
         case .schedule(.pause(let id)), .schedule(.resume(let id)), .schedule(.remove(let id)),
             .schedule(.runNow(let id, _, _)):
             [("schedule", "\(id)")]
-        case .cancelMatching(let filter):
+        case .cancelMatching(let filter, let submitter):
             [
                 ("names", NodeRequest.list(filter.names)),
-                ("labels", NodeRequest.list(filter.labels)),
+                ("labels", NodeRequest.list(filter.labels)), ("submitter", submitter),
             ]
         case .signal(_, let number): [("signal", "\(number)")]
         case .openCall(_, .program(let program)):
             [("program", NodeRequest.program(of: program.command)), ("as_user", program.user)]
         case .forget(let node), .evict(let node, _): [("node", "\(node)")]
-        case .nameImage(let name, let digest, _):
+        case .nameImage(let name, let digest, _, _):
             [("image", "\(name)"), ("digest", digest?.description)]
         default: []
         }
