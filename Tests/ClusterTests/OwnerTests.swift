@@ -86,13 +86,18 @@ import Testing
 
     @Test func `a bulk cancel by submitter neither cancels nor holds back others' tasks`() throws {
         let cluster = try FileCluster(2)
-        cluster.insert(1...2, at: 0) { number in
-            var spec = FileCluster.plain(on: 1)
-            spec.submitter = number == 1 ? "alice" : "bob"
+        func spec(_ number: UInt64) -> TaskSpec {
+            var spec = FileCluster.plain(on: number > 2 ? 7 : 1)
+            spec.submitter = number % 2 == 1 ? "alice" : "bob"
             return spec
         }
+        cluster.insert(3...4, at: 0, spec)
         _ = cluster.ask(0, .cancelMatching(TaskFilter(), submitter: "alice"))
+        cluster.run(for: .milliseconds(100))
+        #expect(cluster.state(3) == .canceled && cluster.state(4) == .queued)
+        // The peer still has the hold, which covers these lower IDs.
+        cluster.insert(1...2, at: 1, spec)
         cluster.run(for: .seconds(2))
-        #expect(cluster.state(1) == .canceled && !cluster.hasStarted(1) && cluster.hasStarted(2))
+        #expect(!cluster.hasStarted(1) && cluster.hasStarted(2))
     }
 }

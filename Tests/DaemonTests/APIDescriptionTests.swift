@@ -134,7 +134,7 @@ import Testing
             "UsageReport": UsageReport(since: "t", until: "t", oldestTask: "t", submitters: []),
             "SubmitterUsage": SubmitterUsage(submitter: "s"),
             "Retry": RetryRequest(id: "i", ack: "1"),
-            "Cancel": CancelRequest(names: [], labels: []),
+            "Cancel": CancelRequest(names: [], labels: [], submitter: "s"),
             "CancelFrame": CancelFrame(ids: [], count: 0, error: "e"),
         ]
         for (name, sample) in samples {

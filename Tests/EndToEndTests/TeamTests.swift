@@ -45,7 +45,9 @@ struct TeamTests {
     {
         let group = "\(UInt32.random(in: 200_000_000..<300_000_000))"
         let sockets = (0..<2).map { "/tmp/magpie-users-\(group)-\($0).sock" }
-        let options = sockets.map { ["--user-group", group, "--user-socket", $0] }
+        let options = sockets.map {
+            ["--user-group", group, "--user-socket", $0, "--profile", "lan"]
+        }
         let alice = Member(groups: ["--regid", group, "--clear-groups"], socket: sockets[0])
         let bob = Member(
             groups: ["--regid", "4242", "--groups", "\(group),4243"], socket: sockets[1])
@@ -159,10 +161,8 @@ struct TeamTests {
     }
 
     private func checkConnections(of alice: Member, beside bob: Member) async throws {
-        let streams =
-            "curl -m 60 -sN -Z --parallel-immediate --parallel-max 260 --unix-socket \(alice.socket) 'http://node/v1/events?n=[1-260]'"
-        async let _ = alice.run("exec \(streams) > /dev/null")
-        async let _ = alice.run("exec \(streams) > /dev/null")
+        let script = #"@open = map { IO::Socket::UNIX->new($ARGV[0]) } 1..600; sleep 60"#
+        async let _ = alice.run("exec perl -MIO::Socket::UNIX -e '\(script)' \(alice.socket)")
         try await eventually("alice has used up her connections") {
             try await alice.run("client nodes").code != 0
         }

@@ -151,8 +151,9 @@ struct CancelCommand: AsyncParsableCommand {
     /// Has the node cancel all selected tasks at once; `false` if it is too old for that.
     private func cancelSelected(_ connection: Connection) async throws -> Bool {
         let selector = targets.selector
-        guard !selector.owner.isGiven else { return false }
-        let request = CancelRequest(names: selector.name, labels: selector.label)
+        let request = CancelRequest(
+            names: selector.name, labels: selector.label,
+            submitter: try await selector.owner.name(on: connection))
         let last: CancelFrame?
         do {
             last = try await connection.readFrames(APIPaths.bulkCancel, method: .POST, request) {

@@ -372,7 +372,8 @@ struct Unreachable: Error {
         case .deadlineExceeded, .readTimeout: "the request was sent, but the response timed out"
         case .remoteConnectionClosed:
             "it closed the connection; it may be shutting down, this may not be its "
-                + "--api port, or it may require 'client login'"
+                + "--api port, it may require 'client login', or you may have too many "
+                + "connections to it"
         default: "\(error)"
         }
     }
