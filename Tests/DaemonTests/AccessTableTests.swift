@@ -27,7 +27,8 @@ import Testing
                 "GET /healthz", "GET /readyz", "GET /openapi.json", "GET /v1/access",
                 "GET /v1/nodes", "GET /v1/events", "GET /v1/tasks", "GET /v1/tasks/{id}",
                 "GET /v1/tasks/{id}/why", "GET /v1/tasks/{id}/events", "GET /v1/images",
-                "GET /v1/images/lookup", "GET /v1/usage",
+                "GET /v1/images/lookup", "GET /v1/usage", "GET /v1/cron", "GET /v1/schedules",
+                "GET /v1/schedules/{id}", "GET /v1/schedules/{id}/runs",
             ]
         ),
         (
@@ -41,7 +42,7 @@ import Testing
             "bob alice ci boss",
             [
                 "POST /v1/tasks", "POST /v1/tasks/cancel", "POST /v1/blobs/missing",
-                "PUT /v1/blobs/{id}", "POST /v1/trees",
+                "PUT /v1/blobs/{id}", "POST /v1/trees", "POST /v1/schedules",
             ]
         ),
         (
@@ -52,6 +53,8 @@ import Testing
                 "POST /v1/tasks/{id}/signal", "POST /v1/tasks/{id}/snapshot",
                 "POST /v1/calls/{id}/input", "POST /v1/calls/{id}/resize",
                 "POST /v1/trees/{id}/copies", "POST /v1/images", "POST /v1/images/pull",
+                "POST /v1/schedules/{id}/pause", "POST /v1/schedules/{id}/resume",
+                "POST /v1/schedules/{id}/runs", "DELETE /v1/schedules/{id}",
             ]
         ),
         ("alice boss", ["DELETE /v1/images"]),
@@ -108,6 +111,13 @@ import Testing
                 name, "POST /v1/tasks", #"{\#(chosen)"spec":{"command":["true"],\#(fields)}}"#)
         }
 
+        /// Adds the schedule `yearly`, unless it exists.
+        func schedule(_ name: String, priority: Int = 0) async throws -> Int {
+            let spec = #"{"name":"yearly","command":["true"],"priority":\#(priority)}"#
+            return try await ask(name, "POST /v1/schedules", #"{"cron":"@yearly","spec":\#(spec)}"#)
+                .status
+        }
+
         /// Submits a task and cancels it, so that no request waits for it.
         func ended(_ name: String, _ fields: String) async throws -> String {
             let id = try await submit(name, fields).value(SubmitReply.self).task.id
@@ -154,6 +164,7 @@ import Testing
                 "1-\(String(repeating: "0", count: 32))-\(ContainerID(task: try #require(TaskID(task)), token: FencingToken(generation: 1, index: 1)))"
             let ids = [
                 "tasks": [task, String(task.suffix(10)), array, "\(array)_1"], "calls": [session],
+                "schedules": ["yearly"],
                 "blobs": ["\(files.data)?tree=\(files.tree)"], "trees": ["\(files.tree)"],
             ]
             for (admitted, route) in Self.table.flatMap({ row in
@@ -167,6 +178,7 @@ import Testing
                         continue
                     }
                     if kind == "images" { try await Self.nameImage(api) }
+                    if kind == "schedules" { _ = try await team.schedule("alice") }
                     for id in route.contains("{id}") ? ids[kind] ?? ["ff"] : [""] {
                         let line = route.replacing("{id}", with: id).replacing(
                             "{numbers}", with: "0")
@@ -271,6 +283,9 @@ import Testing
                 #expect(try await team.submit(name, #""priority":-1"#).status == 201)
             }
             #expect(try await team.ask("ci", "POST /v1/tasks/\(urgent)/retry").status == 403)
+            #expect(try await team.schedule("ci", priority: 1) == 403)
+            #expect(try await team.schedule("boss", priority: 1) == 201)
+            #expect(try await team.ask("ci", "POST /v1/schedules/yearly/runs").status == 403)
             #expect(try await team.submit("bob", #""cap_add":["SYS_ADMIN"]"#).status == 403)
             let volume = #""volumes":["/data:/data"]"#
             for (name, status) in [("no-such-account", 403), ("root", 403), ("nobody", 201)] {

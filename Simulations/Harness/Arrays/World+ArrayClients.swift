@@ -107,7 +107,12 @@ extension World {
 
     func cancel(label: String) {
         guard let machine = anyMember() else { return }
-        ask(machine, .cancelMatching(TaskFilter(names: [], labels: [label])), for: .bulkCancel)
+        // One of the labels is canceled for one submitter, whose neighbours must be left alone.
+        let first = clients.jobs.first { $0.spec.labels == [label] }
+        let submitter = label == ArrayWorkload.labels.last ? first?.spec.submitter : nil
+        ask(
+            machine, .cancelMatching(TaskFilter(labels: [label]), submitter: submitter),
+            for: .bulkCancel)
     }
 
     /// A bulk cancel has reached its node: it may end the matching tasks that were submitted so far.

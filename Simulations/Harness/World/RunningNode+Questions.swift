@@ -22,5 +22,6 @@ extension RunningNode {
     func hasEnded(_ task: TaskID) -> Bool { ask { $0.hasEnded(task) } }
     func task(_ task: TaskID) -> TaskStatus? { ask { $0.task(task) } }
     func nodes(at now: Instant) -> [NodeStatus] { ask { $0.nodes(at: now) } }
+    func image(named name: ImageName) -> ImageEntry? { ask { $0.image(named: name) } }
     func tableBytes() -> [UInt8] { ask { $0.tableBytes() } }
 }

@@ -28,8 +28,10 @@ extension World {
         guard machine.node?.isMember == true, !absentees.contains(machine.index) else { return }
         let image = library.images[number]
         machine.images.add(image)
+        let author = ImageAuthor(name: "importer", isRestricted: false)
         ask(
-            machine, .nameImage(image.name, image.digest, sizeBytes: 1), for: .nameImage(number))
+            machine, .nameImage(image.name, image.digest, sizeBytes: 1, by: author),
+            for: .nameImage(number))
     }
 
     /// The name is on the importing machine's disk: the import goes on to wait for a second copy.
@@ -58,6 +60,23 @@ extension World {
         checker.fail(
             "\(machine.name) reported \(copies) copies of \(image.name), but \(others) other "
                 + "disks hold it", at: now)
+    }
+
+    /// Two upgraded nodes that have the same change of a name and differ about its owner, in words.
+    var unsettledImageOwners: String? {
+        let upgraded = machines.filter {
+            !absentees.contains($0.index) && features(of: $0) >= .schedules
+        }
+        for image in library.images {
+            let entries = upgraded.compactMap { $0.node?.image(named: image.name) }
+            guard let owned = entries.first(where: { $0.owner != nil }) else { continue }
+            if entries.contains(where: {
+                ($0.stamp, $0.node) == (owned.stamp, owned.node) && $0 != owned
+            }) {
+                return "nodes differ about the owner of \(image.name)"
+            }
+        }
+        return nil
     }
 
     /// A container is made from an image only where all of it is.

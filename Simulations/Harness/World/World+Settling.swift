@@ -132,7 +132,7 @@ extension World {
                 }
             }
         }
-        return nil
+        return unsettledImageOwners
     }
 
     /// The first task about which two nodes disagree, in words.

@@ -110,7 +110,9 @@ enum ImageMessage {
 }
 
 extension ImageCatalog.Row {
-    /// What stores the row. The owner has a key of its own, which an older version skips.
+    /// What stores the row.
+    ///
+    /// The owner has a key of its own, which an older version skips.
     var writes: [DurableWrite] {
         let key = Array(name.storedText.utf8)
         let plain = DurableWrite.put(.images, key: key, value: encoded)

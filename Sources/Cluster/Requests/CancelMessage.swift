@@ -7,7 +7,9 @@ struct CancelSelection: Equatable, Sendable {
     var filter: TaskFilter
     /// The highest ID in that node's table at the time, so that later submissions are left alone.
     var lastTask: TaskID
-    /// Whose tasks are meant; `nil` for everybody's. Peers need `FeatureLevel.schedules` for it.
+    /// Whose tasks are meant; `nil` for everybody's.
+    ///
+    /// Peers need `FeatureLevel.schedules` for it.
     var submitter: String?
 
     /// How many names, and how many labels, a filter may have.

@@ -13,14 +13,13 @@ extension APIServer {
         let body: SubmitRequest = try await decode(request)
         var view = body.spec
         view.dependencies = try await resolvingParents(of: view.dependencies)
-        return try await submit(try view.spec(), id: try chosenID(body.id), ack: body.ack)
+        return try await submit(try view.spec(), id: try await chosenID(body.id), ack: body.ack)
     }
 
     /// Takes a task in, and answers with `notices` before those of the node.
     func submit(
         _ requested: TaskSpec, id: TaskID?, ack: String?, notices: [String] = []
     ) async throws -> Response {
-        if let id { try await authorize(newID: id) }
         let spec = try await authorized(requested)
         let reply = try await ask(.submit(spec, id: id, ack: try ackLevel(ack)))
         return try await confirm(reply, ack: ack, notices: notices)
@@ -43,11 +42,12 @@ extension APIServer {
     }
 
     /// The ID that a client chose for a new task, if it did.
-    func chosenID(_ text: String?) throws -> TaskID? {
+    func chosenID(_ text: String?) async throws -> TaskID? {
         guard let text else { return nil }
         guard let id = TaskID(text) else {
             throw InvalidInput("id: expected a version 7 UUID, got \(text)")
         }
+        try await authorize(newID: id)
         return id
     }
 

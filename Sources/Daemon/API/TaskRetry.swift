@@ -113,7 +113,7 @@ extension APIServer {
 
     func retry(_ request: Request, _ fragment: String) async throws -> Response {
         let body: RetryRequest = try await decode(request, orEmpty: RetryRequest())
-        let chosen = try chosenID(body.id)
+        let chosen = try await chosenID(body.id)
         let (original, retry) = try await planRetry(of: fragment)
         guard chosen != original else {
             throw InvalidInput("id: a retry is a new task, and needs an ID of its own")

@@ -10,11 +10,7 @@ extension APIServer {
     func authorized(_ requested: TaskSpec) async throws -> TaskSpec {
         var spec = requested
         spec.submitter = caller.name
-        guard spec.priority <= 0 || caller.role == .admin else {
-            throw AccessDenied.forbidden(
-                "priority \(spec.priority) requires the role admin, but \(caller.name) has the "
-                    + "role \(caller.role.rawValue); use a priority of 0 or lower")
-        }
+        try authorize(priority: spec.priority)
         guard caller.isRestricted else { return spec }
         if let capability = Capabilities.forbidden(spec.options, allowed: []).first {
             throw AccessDenied.forbidden(
@@ -25,6 +21,14 @@ extension APIServer {
         let usesHostFiles = !spec.volumes.isEmpty || spec.rootfs.directoryPath != nil
         spec.account = usesHostFiles ? try await account(for: spec.options) : nil
         return spec
+    }
+
+    func authorize(priority: Int32) throws(AccessDenied) {
+        guard priority <= 0 || caller.role == .admin else {
+            throw AccessDenied.forbidden(
+                "priority \(priority) requires the role admin, but \(caller.name) has the "
+                    + "role \(caller.role.rawValue); use a priority of 0 or lower")
+        }
     }
 
     /// Refuses a user an ID that another submitter's task has, or that a node may derive later.

@@ -21,10 +21,14 @@ struct AccessRule: Sendable {
     var ownerLookup: OwnerLookup?
 
     static let anyone = AccessRule(roles: nil)
-    /// The queue and the cluster's state. The handler hides the details of others' tasks from users.
+    /// The queue and the cluster's state.
+    ///
+    /// The handler hides the details of others' tasks from users.
     static let everyRole = AccessRule(roles: APIRole.allCases)
     static let read = AccessRule(roles: [.read, .submit, .admin])
-    /// Requests that name no task. The handler checks what a user's request refers to.
+    /// Requests that name no task.
+    ///
+    /// The handler checks what a user's request refers to.
     static let create = AccessRule(roles: [.user, .submit, .admin])
     static let submit = AccessRule(roles: [.submit, .admin])
     static let admin = AccessRule(roles: [.admin])

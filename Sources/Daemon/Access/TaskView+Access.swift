@@ -13,3 +13,19 @@ extension TaskView {
         return view
     }
 }
+
+extension ScheduleRunView {
+    func shown(to caller: Caller) -> ScheduleRunView {
+        var view = self
+        view.task = task?.shown(to: caller)
+        return view
+    }
+}
+
+extension ScheduleView {
+    func shown(to caller: Caller) -> ScheduleView {
+        var view = self
+        view.lastRun = lastRun?.shown(to: caller)
+        return view
+    }
+}

@@ -6,7 +6,9 @@ import Synchronization
 /// The blob store is shared and addressed by content, so a digest alone must not open it: a user
 /// may name only content that it has shown to have. What is forgotten is uploaded again.
 final class UserFiles: Sendable {
-    /// What a digest stands for. A tree's root blob alone is no proof of having the tree.
+    /// What a digest stands for.
+    ///
+    /// A tree's root blob alone is no proof of having the tree.
     enum Kind { case blob, tree }
 
     /// Keyed 64-bit hashes of user, kind and digest; `older` is dropped when `newer` is full.

@@ -63,7 +63,9 @@ struct UserSocket: Sendable {
                 + "(\(String(cString: strerror(errno)))); run the daemon as root, or as a member")
     }
 
-    /// Who is behind a connection. The file's mode keeps others out too, but not root.
+    /// Who is behind a connection.
+    ///
+    /// The file's mode keeps others out too, but not root.
     func caller(_ peer: PeerCredentials) async throws -> Caller {
         let name = try await UserDatabase.name(ofUser: peer.user)
         guard peer.isMember(of: group) else {

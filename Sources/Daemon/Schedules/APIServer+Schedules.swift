@@ -102,10 +102,11 @@ extension APIServer {
         var spec = try await authorized(try body.spec.spec())
         spec.schedule = times
         let add = ScheduleRequest.add(
-            spec, id: try chosenID(body.id), ack: try ackLevel(body.ack), zone: zone)
+            spec, id: try await chosenID(body.id), ack: try ackLevel(body.ack), zone: zone)
         guard case .submitted(let id, let copies) = try await ask(.schedule(add)) else {
             throw Refusal(.unavailable, "the schedule was not confirmed; try again")
         }
+        try await authorize(newID: id)
         let notices = try await notices(on: id, copies: copies, asked: body.ack)
         let reply = AddScheduleReply(
             schedule: try await view(ofSchedule: id), copies: copies,
@@ -124,6 +125,7 @@ extension APIServer {
     private func runNow(_ request: Request, _ name: String) async throws -> Response {
         let body: RetryRequest = try await decode(request, orEmpty: RetryRequest())
         let schedule = try await schedule(name)
+        try authorize(priority: schedule.spec.priority)
         // A node takes a submission in only with its inputs.
         if let inputs = schedule.spec.files?.inputs, !schedule.isRemoved,
             try await !fetch(inputs.digest)
@@ -134,7 +136,7 @@ extension APIServer {
                     + "that are down, or remove the schedule and add it again")
         }
         let run = ScheduleRequest.runNow(
-            schedule.id, id: try chosenID(body.id), ack: try ackLevel(body.ack))
+            schedule.id, id: try await chosenID(body.id), ack: try ackLevel(body.ack))
         return try await confirm(try await ask(.schedule(run)), ack: body.ack)
     }
 
@@ -143,7 +145,7 @@ extension APIServer {
         // One at a time, so that a long list does not hold the node up.
         for schedule in try await driver.read({ $0.scheduleList(at: NodeDriver.now) }) {
             if let view = try await driver.read({ ScheduleView(schedule, on: $0) }) {
-                views.append(view)
+                views.append(view.shown(to: caller))
             }
         }
         return try json(views.sorted { ($0.name, $0.id) < ($1.name, $1.id) })
@@ -159,7 +161,7 @@ extension APIServer {
             return view
         }
         guard let view else { throw APIServer.noSchedule("\(id)") }
-        return view
+        return view.shown(to: caller)
     }
 
     private func runs(_ name: String) async throws -> Response {
@@ -169,7 +171,7 @@ extension APIServer {
                 node.task(run.id).map { ScheduleRunView($0, skip: run.skip) }
             }
         }
-        return try json(runs.sorted(by: ScheduleRunView.isEarlier))
+        return try json(runs.sorted(by: ScheduleRunView.isEarlier).map { $0.shown(to: caller) })
     }
 }
 

@@ -10,7 +10,9 @@ struct TaskAccount {
     /// The new content of `/etc/group`; `nil` when the existing file will do.
     let group: [UInt8]?
 
-    /// Looks `USER[:GROUP]` up in a tree; `nil` stands for root. The tree's account overrides it.
+    /// Looks `USER[:GROUP]` up in a tree; `nil` stands for root.
+    ///
+    /// The tree's account overrides it.
     ///
     /// - Throws: `RunnerError` for a name that the tree does not know.
     init(_ wanted: String?, in tree: RootTree) throws(RunnerError) {
