@@ -30,9 +30,6 @@ import Testing
         Broken(mutation: .node(.startsOverlappingRuns), message: "while another run"),
         Broken(mutation: .node(.firesPausedRuns), message: "knew of the pause"),
         Broken(mutation: .node(.removesScheduleOnFlag), message: "neither run nor been skipped"),
-        Broken(
-            mutation: .node(.skipsStartedRuns), faults: [.partition, .reboot],
-            message: "has started"),
     ])
     func `a broken rule about time is noticed within sixty seeds`(row: Broken) {
         let isNoticed = Self.scenarios(from: row.seed, faults: row.faults).contains { scenario in

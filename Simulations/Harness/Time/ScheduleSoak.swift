@@ -12,8 +12,8 @@ package struct ScheduleSoak {
 
     /// How often sizes are measured in each part; the lock's log grows and is compacted in turns.
     private static let samplesPerPart = 16
-    /// How many more values a component may hold for messages that happen to be under way.
-    private static let valuesMargin = 200
+    /// How many more values a component may hold because it compacts its queues only now and then.
+    private static let valuesMargin = 1_000
     /// The least time for a check: each run leaves a timer of ten minutes, which must end in the first half.
     private static let checkTimeMin: Duration = .seconds(1_500)
     /// How long a run may take.
