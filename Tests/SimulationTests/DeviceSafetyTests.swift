@@ -8,7 +8,11 @@ import Testing
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)
         scenario.deviceChance = 1
         scenario.longTaskShare = 0.6
-        scenario.mutation = mutation.map(Mutation.node)
+        if let mutation {
+            // Both bugs need only a restart.
+            (scenario.nodeCount, scenario.faultKinds, scenario.isSwarm) = (1, [.crash], false)
+            scenario.mutation = .node(mutation)
+        }
         return World.run(scenario)
     }
 
@@ -21,7 +25,7 @@ import Testing
 
     @Test(arguments: [
         (NodeMutation.forgetsInheritedDevices, "has two holders"),
-        (.forgetsInheritedCounts, "exceeds its count"),
+        (.forgetsInheritedCounts, "exceeds its count of licence"),
     ])
     func `a daemon that forgets what it has inherited is noticed`(
         mutation: NodeMutation, finding: String
@@ -29,6 +33,7 @@ import Testing
         let violations = (0..<100 as Range<UInt64>).lazy.compactMap {
             run(seed: $0, mutation: mutation).violation
         }
-        #expect(violations.first { _ in true }?.message.contains(finding) == true)
+        let isNoticed = violations.contains { $0.message.contains(finding) }
+        #expect(isNoticed)
     }
 }
