@@ -2,7 +2,7 @@
 
 # Debian packages; Docs/Dependencies.md says what each is for.
 # What a node needs to pull images and run tasks. These are also the Debian package's dependencies.
-MAGPIE_NODE_PACKAGES=(crun conmon golang-github-containers-common skopeo ca-certificates xz-utils zstd)
+MAGPIE_NODE_PACKAGES=(crun conmon golang-github-containers-common skopeo ca-certificates xz-utils zstd tzdata)
 MAGPIE_BUILD_PACKAGES=(libsodium-dev libseccomp-dev libsqlite3-dev libzstd-dev libjemalloc2 binutils jq:jq)
 # What the demo and the tests cannot do without.
 MAGPIE_PACKAGES=(
