@@ -8,7 +8,7 @@ struct QueueBenchmark: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "queue", abstract: "Choosing the next task from 1,000 and 100,000 queued.")
 
-    @Option(help: "How many choices one round times.") var count = 2_000
+    @Option(help: "How many choices one round times.") var count = 500
     @Option(help: "How many rounds each queue gets, in alternation.") var rounds = 15
 
     private static let mixes = [
@@ -161,9 +161,10 @@ private final class BackloggedNode {
         offer(Self.small, line)
     }
 
+    /// All tasks arrive in one burst: the costliest case, since their ages decide nothing.
     private func offer(_ resources: Resources, _ line: Int) {
         stealer.offer(
             TaskID(Wide128(high: random.next(), low: UInt64(line))), resources: resources,
-            key: keys[line], at: now, generator: random.split())
+            key: keys[line], at: .zero, generator: random.split())
     }
 }
