@@ -163,7 +163,7 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 "restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
                 """#,
             line: #"""
-                client run --priority=-5 true
+                client run --priority -5 true
                 """#),
         OptionSample(
             testDescription: "download patterns",

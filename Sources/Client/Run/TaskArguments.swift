@@ -29,7 +29,7 @@ struct TaskArguments: ParsableArguments {
     @Option(for: \.constraints) var constraints: [String]
     @Option(for: \.gpus) var gpus: String?
     @Option(for: \.resources) var resources: [String]
-    @Option(for: \.priority) var priority: String?
+    @Option(for: \.priority, parsing: .unconditional) var priority: String?
     @Option(for: \.notBefore) var notBefore: String?
 
     func read(into spec: inout SpecView) throws {

@@ -5,10 +5,10 @@ import ControlAPI
 // names and help of its row in `TaskOption.all`, and `SpecView.set` converts its value by that row.
 
 extension Option<String?> {
-    /// Declares a task option that takes one value.
-    init(for field: PartialKeyPath<SpecView>) {
+    /// Declares a task option that takes one value; `.unconditional` lets that be negative.
+    init(for field: PartialKeyPath<SpecView>, parsing: SingleValueParsingStrategy = .next) {
         let option = TaskOption.of(field)
-        self.init(name: option.names, help: option.argumentHelp)
+        self.init(name: option.names, parsing: parsing, help: option.argumentHelp)
     }
 }
 
