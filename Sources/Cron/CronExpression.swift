@@ -78,7 +78,9 @@ package struct CronExpression: Hashable, Sendable {
 
     /// The `number`-th match after a time, counted from 1.
     package func match(_ number: UInt64, after start: LocalMinute) -> LocalMinute? {
-        guard number > 0, number <= LocalMinute.values.count else { return nil }
+        // A removed schedule asks for a number past the end, which must not cost a walk to 9999.
+        let end = LocalMinute.values.upperBound
+        guard number > 0, number <= end - start.value.clamped(to: -1...end) else { return nil }
         var (month, index) = position(after: start)
         index += Int(number) - 1
         while month.year <= 9999 {
