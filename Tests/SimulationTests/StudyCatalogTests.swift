@@ -42,7 +42,9 @@ enum StudyCatalog {
         for figure in report.figures {
             #expect(!figure.plan.caption.isEmpty && !figure.drawings.isEmpty)
         }
-        #expect(!report.html.contains("nan") && !report.html.contains("inf\""))
+        // "Dominant" contains "nan".
+        let html = report.html.replacingOccurrences(of: "ominant", with: "")
+        #expect(!html.contains("nan") && !html.contains("inf\""))
     }
 
     @Test func `there are studies`() {
