@@ -185,7 +185,7 @@ struct ImageReplica: Sendable {
             nextOffer = nil
             if let peer = peers.randomElement(using: &random) {
                 emit(
-                    .send(ImageMessage.offer(fingerprint: fingerprint(for: peer)).encoded, to: peer)
+                    .send(ImageMessage.offer(fingerprint: catalogHash(for: peer)).encoded, to: peer)
                 )
             }
         }
@@ -282,7 +282,7 @@ struct ImageReplica: Sendable {
     ) {
         switch message {
         case .offer(let fingerprint):
-            guard fingerprint != self.fingerprint(for: peer) else { return }
+            guard fingerprint != self.catalogHash(for: peer) else { return }
             tellAll(to: peer, wantsYours: true, at: now, emit: emit)
         case .rows(let rows, let wantsYours), .ownedRows(let rows, let wantsYours):
             learn(rows, from: peer, at: now, emit: emit)
@@ -360,7 +360,7 @@ struct ImageReplica: Sendable {
         return .send(message.encoded, to: peer)
     }
 
-    private func fingerprint(for peer: NodeID) -> UInt64 {
+    private func catalogHash(for peer: NodeID) -> UInt64 {
         ownerPeers.contains(peer) ? catalog.fingerprintWithOwners : catalog.fingerprint
     }
 
