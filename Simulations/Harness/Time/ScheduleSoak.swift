@@ -12,7 +12,9 @@ package struct ScheduleSoak {
 
     /// How often sizes are measured in each part; the lock's log grows and is compacted in turns.
     private static let samplesPerPart = 16
-    /// How many more values a component may hold because it compacts its queues only now and then.
+    /// How many more values a component may hold in the second half, at least.
+    ///
+    /// Some queues are compacted only now and then, and the steps of ageing fill theirs over days.
     private static let valuesMargin = 1_000
     /// The least time for a check: each run leaves a timer of ten minutes, which must end in the first half.
     private static let checkTimeMin: Duration = .seconds(1_500)
@@ -70,9 +72,10 @@ package struct ScheduleSoak {
             halves[part / 5].merge(
                 largest.merging(components, uniquingKeysWith: max), uniquingKeysWith: max)
         }
+        let valuesMargin = max(ScheduleSoak.valuesMargin, total / 100)
         let growth = halves[1].sorted { $0.key < $1.key }.compactMap { name, after in
             let before = halves[0][name] ?? 0
-            let margin = before / 4 + (name.hasPrefix("values") ? ScheduleSoak.valuesMargin : 1)
+            let margin = before / 4 + (name.hasPrefix("values") ? valuesMargin : 1)
             return after > before + margin ? "\(name) grew from \(before) to \(after)" : nil
         }
         guard !growth.isEmpty else { return }
