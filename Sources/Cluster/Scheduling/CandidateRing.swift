@@ -24,7 +24,8 @@ package struct CandidateRing: Hashable, Sendable {
 
     /// How many members come before this node for a task, 0 ..< `count`.
     package func place(for task: TaskID) -> Int {
-        (index + CandidateRing.turn(for: task, count)) % count
+        let place = index + CandidateRing.turn(for: task, count)
+        return place < count ? place : place - count
     }
 
     /// The member before which no other comes for a task; `nil` when it is `node` itself.

@@ -271,10 +271,13 @@ package struct Stealer: Sendable {
         var best: Candidate?
         var (bestTurn, placeToBeat) = (Instant.distantFuture, Int.max)
         var wake = nextPass
-        queue.queues[line].scanWindow(fitting: room) { candidate in
+        func isBeaten(_ task: TaskID, since: Instant) -> Bool {
+            since < bestTurn && ring.place(for: task) >= placeToBeat
+        }
+        queue.queues[line].scanWindow(fitting: room, except: isBeaten) { candidate in
             guard candidate.since < bestTurn else { return false }
             let place = ring.place(for: candidate.task)
-            guard place < placeToBeat, !pass.named.contains(candidate.task) else { return true }
+            guard !pass.named.contains(candidate.task) else { return true }
             let lag = policy.lag(at: place)
             let turn = candidate.turn(lag: lag)
             guard turn < bestTurn else { return true }

@@ -28,6 +28,10 @@ struct StealQueue: Sendable {
         fileprivate(set) var isChunk = false
         /// Whether it is postponed: nobody looks at it.
         fileprivate(set) var isResting = false
+        /// Whether it has left the queue, and is a hole in the order.
+        fileprivate var isRemoved = false
+
+        fileprivate var isVisible: Bool { !isResting && !isRemoved }
 
         /// When it is this task's turn on a node that is `lag` ranks behind its first candidate.
         ///
@@ -45,11 +49,16 @@ struct StealQueue: Sendable {
         var end: Instant
     }
 
-    private var order: [Candidate?] = []
+    /// Holes are marked rather than `nil`, since reading a field of an optional copies all of it.
+    private var order: [Candidate] = []
     /// Where each candidate stands in `order`.
     private var positions: [TaskID: Int] = [:]
     /// For each block of `order`, the sizes of the candidates that are not postponed.
     private var sizes = SizeIndex()
+    /// No candidate before this position fits into this room, unless it is postponed.
+    ///
+    /// A busy node asks about the same room again and again, and then needs no search.
+    private var head = (position: 0, room: Resources.zero)
     private(set) var rests = TimerHeap<Rest>()
 
     /// How many of the oldest candidates that find room are weighed against each other; bounds the
@@ -84,48 +93,47 @@ struct StealQueue: Sendable {
     /// Takes a task out; nothing happens when it is not there.
     mutating func remove(_ task: TaskID) {
         guard let position = positions.removeValue(forKey: task) else { return }
-        order[position] = nil
+        order[position].isRemoved = true
         guard order.count > 64, order.count > 2 * count else { return }
-        let kept = order.compactMap { $0 }
+        let kept = order.filter { !$0.isRemoved }
         order = []
         sizes = SizeIndex()
+        head.position = 0
         for candidate in kept { append(candidate) }
     }
 
     /// Puts off a task until `instant` at least; nothing happens when it is not there.
     mutating func postpone(_ task: TaskID, until instant: Instant) {
-        guard let position = positions[task], let end = order[position]?.notBefore, end < instant
-        else { return }
-        order[position]?.notBefore = instant
-        order[position]?.isResting = true
+        guard let position = positions[task], order[position].notBefore < instant else { return }
+        order[position].notBefore = instant
+        order[position].isResting = true
         rests.insert(Rest(task: task, end: instant), due: instant)
         guard rests.count > 2 * count + StealQueue.restsSlack else { return }
         rests.keep { [positions, order] in
-            positions[$0.task].flatMap { order[$0] }?.notBefore == $0.end
+            positions[$0.task].map { order[$0].notBefore } == $0.end
         }
     }
 
     /// Somebody holds a task; nothing happens when it is not there.
     mutating func markHeld(_ task: TaskID) {
-        if let position = positions[task] { order[position]?.isHeld = true }
+        if let position = positions[task] { order[position].isHeld = true }
     }
 
     /// A task that was just inserted is a chunk, whose wait has begun earlier.
     mutating func markChunk(_ task: TaskID, claimableSince start: Instant) {
         guard let position = positions[task] else { return }
-        order[position]?.isChunk = true
-        order[position]?.notBefore = start
+        order[position].isChunk = true
+        order[position].notBefore = start
     }
 
     /// Shows the tasks again that were put off until now at most; the next rest is not void then.
     mutating func endRests(at now: Instant) {
         while let rest = rests.first {
-            if let position = positions[rest.task], let candidate = order[position],
-                candidate.notBefore == rest.end
-            {
+            if let position = positions[rest.task], order[position].notBefore == rest.end {
                 guard rest.end <= now else { return }
-                order[position]?.isResting = false
-                sizes.add(candidate.resources, toBlock: position / StealQueue.blockCount)
+                order[position].isResting = false
+                head.position = min(head.position, position)
+                sizes.add(order[position].resources, toBlock: position / StealQueue.blockCount)
             }
             _ = rests.popDue(at: rest.end)
         }
@@ -135,7 +143,7 @@ struct StealQueue: Sendable {
 
     var count: Int { positions.count }
 
-    subscript(task: TaskID) -> Candidate? { positions[task].flatMap { order[$0] } }
+    subscript(task: TaskID) -> Candidate? { positions[task].map { order[$0] } }
 
     /// Whether a candidate may fit; `false` is certain.
     func mayFit(within room: Resources) -> Bool { sizes.mayFit(within: room) }
@@ -143,11 +151,18 @@ struct StealQueue: Sendable {
     /// The oldest candidate that fits and is not postponed; corrects the index on the way.
     mutating func oldest(fitting room: Resources) -> Candidate? {
         guard mayFit(within: room) else { return nil }
-        var start = 0
+        let first = firstPosition(fitting: room)
+        if first < order.count, isClaimable(at: first, within: room) { return order[first] }
+        var start = first / StealQueue.blockCount
         while let block = sizes.firstBlock(from: start, fitting: room) {
+            let places = places(of: block)
+            if let found = places.first(where: { $0 >= first && isClaimable(at: $0, within: room) })
+            {
+                head = (found, room)
+                return order[found]
+            }
             var floor = SizeFloor()
-            for case let candidate? in order[places(of: block)] where !candidate.isResting {
-                if candidate.resources.fits(within: room) { return candidate }
+            for candidate in order[places] where candidate.isVisible {
                 floor.lower(to: candidate.resources)
             }
             sizes.setFloor(floor, ofBlock: block)
@@ -158,14 +173,22 @@ struct StealQueue: Sendable {
 
     /// Visits the oldest candidates that fit and are not postponed, oldest first.
     ///
-    /// Stops after `windowCount` of them, or when `visit` returns `false`.
-    func scanWindow(fitting room: Resources, _ visit: (Candidate) -> Bool) {
-        var (start, visited) = (0, 0)
+    /// Stops after `windowCount` of them, or when `visit` returns `false`. Those that `isPassed` names
+    /// by their task and `since` count without a visit, which saves copying them.
+    func scanWindow(
+        fitting room: Resources, except isPassed: (TaskID, Instant) -> Bool = { _, _ in false },
+        _ visit: (Candidate) -> Bool
+    ) {
+        let first = firstPosition(fitting: room)
+        var (start, left) = (first / StealQueue.blockCount, StealQueue.windowCount)
         while let block = sizes.firstBlock(from: start, fitting: room) {
-            for case let candidate? in order[places(of: block)]
-            where !candidate.isResting && candidate.resources.fits(within: room) {
-                visited += 1
-                guard visit(candidate), visited < StealQueue.windowCount else { return }
+            for position in places(of: block)
+            where position >= first && isClaimable(at: position, within: room) {
+                if !isPassed(order[position].task, order[position].since), !visit(order[position]) {
+                    return
+                }
+                left -= 1
+                guard left > 0 else { return }
             }
             start = block + 1
         }
@@ -177,8 +200,9 @@ struct StealQueue: Sendable {
     /// are shared with that many lines.
     func oldestOfEachSize(since cutoff: Instant, parts: Int = 1) -> [Candidate] {
         var found: [Candidate] = []
-        let first = order.firstIndex { $0 != nil } ?? 0
-        for case let candidate? in order[first...].prefix(StealQueue.placesMax / parts) {
+        let first = order.firstIndex { !$0.isRemoved } ?? 0
+        for candidate in order[first...].prefix(StealQueue.placesMax / parts)
+        where !candidate.isRemoved {
             guard candidate.since <= cutoff, found.count * parts < StealQueue.sizesMax
             else { break }
             guard !candidate.isResting, !candidate.isHeld,
@@ -190,6 +214,14 @@ struct StealQueue: Sendable {
     }
 
     // MARK: Helpers
+
+    private func firstPosition(fitting room: Resources) -> Int {
+        room.fits(within: head.room) ? head.position : 0
+    }
+
+    private func isClaimable(at position: Int, within room: Resources) -> Bool {
+        order[position].isVisible && order[position].resources.fits(within: room)
+    }
 
     private func places(of block: Int) -> Range<Int> {
         block * StealQueue.blockCount..<min((block + 1) * StealQueue.blockCount, order.count)
