@@ -1,6 +1,6 @@
 package import Model
 
-/// A month of the Gregorian calendar. Days are counted from 1970-01-01.
+/// A month of the Gregorian calendar; days are counted from 1970-01-01.
 ///
 /// Source: Hinnant, "chrono-Compatible Low-Level Date Algorithms".
 struct CalendarMonth {

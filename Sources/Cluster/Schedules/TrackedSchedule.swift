@@ -90,6 +90,8 @@ struct TrackedSchedule: Sendable {
         }
     }
 
+    /// Gives the next run a record once it is due.
+    ///
     /// A paused schedule writes nothing: one skip records all its runs when it is resumed. A removed
     /// one writes its next run at once, because only the close of that run stops a stale node.
     private mutating func writeRun(

@@ -280,7 +280,11 @@ package struct Stealer: Sendable {
             guard !pass.named.contains(candidate.task) else { return true }
             let lag = policy.lag(at: place)
             let turn = candidate.turn(lag: lag)
-            guard turn < bestTurn else { return true }
+            guard turn < bestTurn else {
+                // Younger tasks from this place on come later still.
+                if !candidate.isChunk { placeToBeat = place }
+                return true
+            }
             let due =
                 pass.hasLeftoverRoom && policy.rule.candidates != nil
                 ? candidate.notBefore + policy.rule.shortestWait(lag: lag)

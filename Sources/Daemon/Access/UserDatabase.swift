@@ -47,7 +47,7 @@ enum UserDatabase {
         }
     }
 
-    /// The ID of a group; `nil` if there is none of that name. It may block.
+    /// Looks up the ID of a group, which may block; `nil` if there is none of that name.
     static func group(named name: String) -> UInt32? {
         entry(Glibc.group(), { getgrnam_r(name, $0, $1, $2, $3) }) { $0.gr_gid }
     }

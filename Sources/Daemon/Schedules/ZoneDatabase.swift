@@ -23,7 +23,7 @@ struct ZoneDatabase: Sendable {
     /// Files of the database that are no IANA zones, or that differ from machine to machine.
     private static let excluded: Set<Substring> = ["localtime", "posixrules", "posix", "right"]
 
-    /// Reads the rules of an IANA zone. `UTC` needs no database.
+    /// Reads the rules of an IANA zone; `UTC` needs no database.
     func rules(named name: String) throws(Failure) -> ZoneRules {
         if name == "UTC" { return .utc }
         guard ZoneDatabase.isWellFormed(name),
