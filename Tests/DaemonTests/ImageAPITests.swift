@@ -18,7 +18,7 @@ import Testing
             #expect(try keys == APIDescriptionTests().schema(name), "\(name)")
         }
         var image = ImageView(name: "n", digest: "d", size: 1, node: "i", named: "t", present: true)
-        (image.copies, image.notice) = (1, "n")
+        (image.copies, image.notice, image.owner) = (1, "n", "o")
         try check(image, "Image")
         try check(ImageLookup(digest: "d", registry: "r"), "ImageLookup")
         let error = ErrorBody(code: "c", message: "m").error

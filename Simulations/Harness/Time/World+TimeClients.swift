@@ -81,8 +81,10 @@ extension World {
         guard arrayChecker.close(of: schedule.id) == nil else { return }
         let pause = World.tendInterval * scenario.absenceScale
         queue.insert(.time(.tend(number)), at: now + pause.nanoseconds)
-        guard schedule.acknowledged != nil else { return add(number) }
-        if !isSafetyPhase, schedule.lastStart > lastRepair {
+        // The node that took it in may stay away without ever answering.
+        let hasFired = !isSafetyPhase && schedule.lastStart > lastRepair
+        guard schedule.acknowledged != nil || hasFired else { return add(number) }
+        if hasFired {
             timed.schedules[number].removeAt = min(schedule.removeAt ?? now, now)
         }
         let wantsPause = schedule.pause?.contains(now) == true
