@@ -30,7 +30,9 @@ extension World {
         guard let due = spec.dueMinute else { return }
         let schedule = timed.schedules[number]
         var problem = timed.schedules[number].identify(task, due: due)
-        if due <= latestMinute(at: schedule.addAt, plus: .zero - slack - agreedLagMax) {
+        // A node that was frozen gets old clock readings, and so lags by up to the tolerance.
+        let lag = max(agreedLagMax, faults.has(.pause) ? .seconds(10) : .zero)
+        if due <= latestMinute(at: schedule.addAt, plus: .zero - slack - lag) {
             problem = "was due before the schedule was added"
         }
         if let problem { checker.fail("\(name(due, of: schedule)) \(problem)", at: now) }
