@@ -33,7 +33,7 @@ package struct ImageEntry: Hashable, Sendable {
             return other.digest.map { digest > $0 } ?? true
         }
         if sizeBytes != other.sizeBytes { return sizeBytes > other.sizeBytes }
-        // The same change may also arrive without its owner, by way of an older node.
+        // The same change may also arrive without its owner, through an older node.
         guard let owner else { return false }
         return other.owner.map { owner > $0 } ?? true
     }

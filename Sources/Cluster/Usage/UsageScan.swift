@@ -7,7 +7,7 @@ package import Model
 package struct UsageScan: Sendable {
     /// The totals so far; the key `nil` has the tasks that an older version took in.
     package private(set) var totals: [String?: UsageTotals] = [:]
-    /// When the oldest kept task was submitted, whoever's it is.
+    /// When the oldest kept task was submitted, by any submitter.
     package private(set) var oldestSubmission: WallTime?
     /// Whether the whole table has been read.
     package private(set) var isDone = false

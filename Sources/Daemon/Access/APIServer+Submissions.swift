@@ -6,7 +6,7 @@ import Model
 extension APIServer {
     /// Applies the rules for every submission, retry and schedule, and returns the spec to store.
     ///
-    /// The retry of a task that ran as a Unix user keeps that account, whoever asks for it.
+    /// The retry of a task that ran as a Unix user keeps that account, for every caller.
     func authorized(_ requested: TaskSpec) async throws -> TaskSpec {
         var spec = requested
         spec.submitter = caller.name

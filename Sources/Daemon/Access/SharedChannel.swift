@@ -60,7 +60,7 @@ struct SharedChannel<Base: ServerChildChannel>: ServerChildChannel {
 
     func setup(channel: any NIOCore.Channel, logger: Logger) -> EventLoopFuture<Base.Value> {
         let ready = base.setup(channel: channel, logger: logger)
-        // Whoever waits for the connection finds it closed, which is no failure of the server's.
+        // Code that waits for the connection finds it closed, which is not a server error.
         return limit.admit(channel) ? ready : ready.always { _ in channel.close(promise: nil) }
     }
 

@@ -17,7 +17,7 @@ struct Ageing: Sendable {
     private var claimsInStep = 0
     /// The last claims, in two generations so that old ones are forgotten.
     ///
-    /// Whoever is forgotten ages from its oldest task, and gains one early start at most.
+    /// A dropped submitter ages from its oldest task, and gains one early start at most.
     private var served: [Subject: Instant] = [:]
     private var servedEarlier: [Subject: Instant] = [:]
 

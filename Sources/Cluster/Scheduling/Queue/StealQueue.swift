@@ -20,7 +20,7 @@ struct StealQueue: Sendable {
         let generator: SeededGenerator
         /// Whether somebody holds it, as a node that is away and that it waits for.
         ///
-        /// Room is of no use then. Who frees the task offers it anew.
+        /// Keeping room is useless then. The task is offered again when it is released.
         fileprivate var isHeld = false
         /// Whether it is a chunk from an array's window.
         ///
