@@ -1,3 +1,6 @@
+import Gossip
+import Lock
+
 /// Something that waits in a node, and how much of it may.
 package struct NodeQueue: Hashable, Sendable {
     /// What waits.
@@ -6,6 +9,39 @@ package struct NodeQueue: Hashable, Sendable {
     package var count: Int
     /// How many there may be.
     package var countMax: Int
+
+    /// The queues of a node that grow with the load.
+    static func all(of node: Node) -> [NodeQueue] {
+        [
+            NodeQueue(
+                name: "requests that wait for disks", count: node.writes.count,
+                countMax: PendingWrites.countMax),
+            NodeQueue(
+                name: "readings of logs", count: node.logs.readCount, countMax: LogService.readsMax),
+            NodeQueue(
+                name: "effects that nobody has performed", count: node.pending.effects.count,
+                countMax: 0
+            ),
+            NodeQueue(
+                name: "candidates to steal", count: node.scheduler.stealer.candidateCount,
+                countMax: node.table.heldMax + node.arrays.offeredCount),
+            NodeQueue(
+                name: "rumours", count: node.membership.rumourCount,
+                countMax: GossipConfiguration.rumoursMax),
+            NodeQueue(
+                name: "writes of the lock that the disk has not taken",
+                count: node.lock.unwrittenCount, countMax: LockNode.unwrittenCountMax),
+            NodeQueue(
+                name: "bulk cancels", count: node.writes.bulk.count, countMax: BulkCancels.countMax),
+            NodeQueue(
+                name: "cancel holds", count: node.gate.holds.count, countMax: CancelHolds.countMax),
+            NodeQueue(
+                name: "start times", count: node.gate.delays.count, countMax: 2 * node.table.heldMax
+            ),
+            NodeQueue(
+                name: "snapshots", count: node.trees.snapshots.count, countMax: Snapshots.countMax),
+        ] + node.table.queues + node.trees.queues
+    }
 }
 
 extension TableReplica {

@@ -237,32 +237,5 @@ extension Node {
     }
 
     /// The queues that grow with the load, each with its bound.
-    package var queues: [NodeQueue] {
-        [
-            NodeQueue(
-                name: "requests that wait for disks", count: writes.count,
-                countMax: PendingWrites.countMax),
-            NodeQueue(
-                name: "readings of logs", count: logs.readCount, countMax: LogService.readsMax),
-            NodeQueue(
-                name: "effects that nobody has performed", count: pending.effects.count, countMax: 0
-            ),
-            NodeQueue(
-                name: "candidates to steal", count: scheduler.stealer.candidateCount,
-                countMax: table.heldMax + arrays.offeredCount),
-            NodeQueue(
-                name: "rumours", count: membership.rumourCount,
-                countMax: GossipConfiguration.rumoursMax),
-            NodeQueue(
-                name: "writes of the lock that the disk has not taken",
-                count: lock.unwrittenCount, countMax: LockNode.unwrittenCountMax),
-            NodeQueue(
-                name: "bulk cancels", count: writes.bulk.count, countMax: BulkCancels.countMax),
-            NodeQueue(
-                name: "cancel holds", count: gate.holds.count, countMax: CancelHolds.countMax),
-            NodeQueue(name: "start times", count: gate.delays.count, countMax: 2 * table.heldMax),
-            NodeQueue(
-                name: "snapshots", count: trees.snapshots.count, countMax: Snapshots.countMax),
-        ] + table.queues + trees.queues
-    }
+    package var queues: [NodeQueue] { NodeQueue.all(of: self) }
 }
