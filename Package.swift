@@ -124,6 +124,7 @@ let package = Package(
         .systemLibrary(name: "Seccomp"),
         .systemLibrary(name: "Zstd"),
         .target(name: "CShims"),
+        .target(name: "EmbeddedFiles"),
         .target(name: "MutationFlag"),
         .target(name: "Mutations", dependencies: ["MutationFlag"], path: "Simulations/Mutations"),
         .executableTarget(name: "Launcher", linkerSettings: withoutSwiftRuntime),
@@ -152,8 +153,8 @@ let package = Package(
             ],
             swiftSettings: settings),
         .target(
-            name: "ControlAPI", dependencies: ["Model"],
-            resources: [.embedInCode("openapi.json")], swiftSettings: settings),
+            name: "ControlAPI", dependencies: ["Model", "EmbeddedFiles"],
+            exclude: ["openapi.json"], swiftSettings: settings),
         .target(name: "Secrets", swiftSettings: settings),
         .target(
             name: "NodeIO",
@@ -173,7 +174,7 @@ let package = Package(
             name: "Daemon",
             dependencies: [
                 "Model", "Gossip", "Cluster", "NodeIO", "Runner", "ControlAPI", "CShims", "Sodium",
-                "Secrets", "FileTrees", "Cron",
+                "Secrets", "FileTrees", "Cron", "EmbeddedFiles",
                 // Not imported, but parts of a `Node`: where one of them changes its layout, a build that
                 // goes on from an earlier one must compile the daemon, too.
                 "CRDT", "Raft", "Lock",

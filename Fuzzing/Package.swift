@@ -32,6 +32,7 @@ let package = Package(
         .systemLibrary(name: "Seccomp", path: "Core/Seccomp"),
         .systemLibrary(name: "LibFuzzer"),
         .target(name: "CShims", path: "Core/CShims"),
+        .target(name: "EmbeddedFiles", path: "Core/EmbeddedFiles"),
         .target(name: "MutationFlag", path: "Core/MutationFlag"),
         core("Model", ["MutationFlag"]),
         core("Cron", ["Model"]),
@@ -47,8 +48,8 @@ let package = Package(
             "Runner",
             ["Model", "FileTrees", "Seccomp", "CShims", .product(name: "Yams", package: "Yams")]),
         .target(
-            name: "ControlAPI", dependencies: ["Model"], path: "Core/ControlAPI",
-            resources: [.embedInCode("openapi.json")], swiftSettings: settings),
+            name: "ControlAPI", dependencies: ["Model", "EmbeddedFiles"], path: "Core/ControlAPI",
+            exclude: ["openapi.json"], swiftSettings: settings),
         .target(
             name: "SimulationHarness",
             dependencies: ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock", "Cluster"],
