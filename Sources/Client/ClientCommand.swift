@@ -31,6 +31,7 @@ struct ClientCommand: AsyncParsableCommand {
             LogsCommand.self, CopyCommand.self, EventsCommand.self, CancelCommand.self,
             WaitCommand.self, RetryCommand.self,
             WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
+            DashboardCommand.self,
             ExecCommand.self, ScheduleCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,
         ])

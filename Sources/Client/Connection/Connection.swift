@@ -252,6 +252,21 @@ struct Connection: Sendable {
                 accept: nil, timeout: timeout))
     }
 
+    /// Sends a proxied request, and returns the response whatever its status.
+    ///
+    /// Up to `connectionCountMax` such requests are open at once.
+    func relay(
+        _ method: HTTPMethod, _ path: String, headers: HTTPHeaders, body: ByteBuffer?,
+        connectionCountMax: Int
+    ) async throws -> HTTPClientResponse {
+        var request = HTTPClientRequest(url: base + path)
+        (request.method, request.headers) = (method, headers)
+        request.body = body.map { .bytes($0) }
+        let http = try HTTPClients.client(
+            for: name, trust, silenceMax: silenceMax, connectionCountMax: connectionCountMax)
+        return try await exchange(request, by: http, timeout: TimeAmount(silenceMax))
+    }
+
     /// Whether an error is that of a node that may be back soon, for one that restarts.
     static func isAway(_ error: any Error) -> Bool {
         error is Unreachable || (error as? ServerError)?.code == "unavailable"
@@ -283,22 +298,27 @@ struct Connection: Sendable {
         return try await execute(request, timeout: timeout, silenceMax: silenceMax)
     }
 
-    private func execute(
-        _ request: HTTPClientRequest, timeout: TimeAmount, silenceMax: Duration? = nil
+    private func exchange(
+        _ request: HTTPClientRequest, by http: HTTPClient, timeout: TimeAmount
     ) async throws -> HTTPClientResponse {
-        let http = try HTTPClients.client(for: name, trust, silenceMax: silenceMax)
-        let response: HTTPClientResponse
         do {
             var request = request
             if let authorization {
                 request.headers.add(name: "authorization", value: authorization)
             }
-            response = try await http.execute(request, timeout: timeout)
+            return try await http.execute(request, timeout: timeout)
         } catch let error as InvalidInput {
             throw error
         } catch {
             throw Unreachable(node: name, error)
         }
+    }
+
+    private func execute(
+        _ request: HTTPClientRequest, timeout: TimeAmount, silenceMax: Duration? = nil
+    ) async throws -> HTTPClientResponse {
+        let http = try HTTPClients.client(for: name, trust, silenceMax: silenceMax)
+        let response = try await exchange(request, by: http, timeout: timeout)
         guard (200..<300).contains(response.status.code) else {
             let bytes = (try? await response.body.collect(upTo: 1 << 20)) ?? ByteBuffer()
             let error = try? JSONDecoder().decode(

@@ -15,6 +15,7 @@ enum HTTPClients {
         /// The node whose certificate is checked; `nil` without TLS.
         var node: String?
         var silenceMax: Duration?
+        var connectionCountMax: Int?
     }
 
     private static let made = Mutex<[Kind: HTTPClient]>([:])
@@ -23,14 +24,22 @@ enum HTTPClients {
     /// trust is needed; the same one each time.
     ///
     /// With `silenceMax` it gives up a node that says nothing for so long while more is waited for.
+    /// Requests beyond `connectionCountMax`, by default 8, wait for a free connection.
     static func client(
-        for node: String, _ trust: Login.Trust?, silenceMax: Duration? = nil
+        for node: String, _ trust: Login.Trust?, silenceMax: Duration? = nil,
+        connectionCountMax: Int? = nil
     ) throws -> HTTPClient {
         try made.withLock { clients in
-            let kind = Kind(node: trust == nil ? nil : node, silenceMax: silenceMax)
+            let kind = Kind(
+                node: trust == nil ? nil : node, silenceMax: silenceMax,
+                connectionCountMax: connectionCountMax)
             if let known = clients[kind] { return known }
             var configuration = try trust.map(configuration) ?? usual
             if let silenceMax { limitSilence(to: silenceMax, &configuration) }
+            if let connectionCountMax {
+                configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit =
+                    connectionCountMax
+            }
             let client = HTTPClient(
                 eventLoopGroupProvider: .singleton, configuration: configuration)
             clients[kind] = client

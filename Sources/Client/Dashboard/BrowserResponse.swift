@@ -1,0 +1,85 @@
+import AsyncHTTPClient
+import ControlAPI
+import Foundation
+import NIOCore
+import NIOHTTP1
+
+/// Writes the response to one request of a browser.
+struct BrowserResponse {
+    /// Headers of the node's responses that concern only its own connection, or that grant access.
+    private static let droppedHeaders: Set = [
+        "connection", "keep-alive", "transfer-encoding", "upgrade", "trailer", "set-cookie",
+        "www-authenticate",
+    ]
+    /// Keep other sites from framing or embedding a response, and from learning its address.
+    private static let isolationHeaders = [
+        ("x-content-type-options", "nosniff"), ("x-frame-options", "DENY"),
+        ("referrer-policy", "same-origin"), ("cross-origin-opener-policy", "same-origin"),
+        ("cross-origin-resource-policy", "same-origin"),
+    ]
+    /// For all but the page's files: a task's output must not run as a page, or stay in a cache.
+    private static let dataHeaders = [
+        ("content-security-policy", "sandbox"), ("cache-control", "no-store"),
+    ]
+
+    let request: HTTPRequestHead
+    let channel: any Channel
+
+    /// Sends an error, as text to a person and as the API's error body to the page, and closes.
+    func refuse(_ refusal: DashboardGate.Refusal) async throws {
+        if request.headers["accept"].contains(where: { $0.contains("text/html") }) {
+            return try await finish(
+                refusal.status, ["content-type": "text/plain; charset=utf-8"],
+                ByteBuffer(string: refusal.message + "\n"))
+        }
+        let body = try JSONEncoder().encode(ErrorBody(code: refusal.code, message: refusal.message))
+        try await finish(
+            refusal.status, ["content-type": "application/json"], ByteBuffer(bytes: body))
+    }
+
+    /// Sends the browser to its new session, and closes.
+    func redirect(to location: String, cookie: String) async throws {
+        try await finish(.seeOther, ["location": location, "set-cookie": cookie], ByteBuffer())
+    }
+
+    /// Passes the node's response on, reading it no faster than the browser does.
+    ///
+    /// - Throws: When either side breaks. The response is then incomplete, and the caller must close.
+    func relay(_ response: HTTPClientResponse, isData: Bool) async throws {
+        let headers = response.headers.filter { header in
+            let name = header.name.lowercased()
+            return !Self.droppedHeaders.contains(name) && !name.hasPrefix("access-control-")
+        }
+        try await begin(response.status, HTTPHeaders(headers), isData: isData)
+        for try await bytes in response.body { try await send(.body(.byteBuffer(bytes))) }
+        try await send(.end(nil))
+        if !request.isKeepAlive { try await channel.close() }
+    }
+
+    private func finish(
+        _ status: HTTPResponseStatus, _ headers: HTTPHeaders, _ body: ByteBuffer
+    ) async throws {
+        var headers = headers
+        headers.add(name: "content-length", value: "\(body.readableBytes)")
+        headers.add(name: "connection", value: "close")
+        try await begin(status, headers, isData: true)
+        if request.method != .HEAD { try await send(.body(.byteBuffer(body))) }
+        try await send(.end(nil))
+        try await channel.close()
+    }
+
+    private func begin(
+        _ status: HTTPResponseStatus, _ headers: HTTPHeaders, isData: Bool
+    ) async throws {
+        var head = HTTPResponseHead(version: request.version, status: status, headers: headers)
+        for (name, value) in Self.isolationHeaders + (isData ? Self.dataHeaders : []) {
+            head.headers.replaceOrAdd(name: name, value: value)
+        }
+        try await send(.head(head))
+    }
+
+    /// Returns when the kernel has taken the part.
+    private func send(_ part: HTTPServerResponsePart) async throws {
+        try await channel.writeAndFlush(part).get()
+    }
+}
