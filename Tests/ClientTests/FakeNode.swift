@@ -12,6 +12,7 @@ final class FakeNode: Sendable {
     struct Request: Sendable {
         let path: String
         let body: String
+        let headers: HTTPHeaders
     }
 
     enum Answer: Sendable {
@@ -21,6 +22,10 @@ final class FakeNode: Sendable {
         case bytes([UInt8])
         /// The beginning of a body; nothing follows.
         case begun(String)
+        /// The beginning of a body; then the connection ends.
+        case broken(String)
+        /// Status 200 with these headers, and a body without end, sent as fast as it is read.
+        case endless(HTTPHeaders)
         /// Nothing; the connection stays.
         case silence
         /// Nothing; the connection ends.
@@ -29,6 +34,10 @@ final class FakeNode: Sendable {
 
     /// What came in so far.
     private let heard = Mutex<[Request]>([])
+    /// The bytes of endless bodies that were sent so far.
+    let streamedBytes = Atomic(0)
+    /// How many connections have ended.
+    let closedCount = Atomic(0)
     private let answer: @Sendable (Request, _ number: Int) throws -> Answer
 
     private init(_ answer: @escaping @Sendable (Request, Int) throws -> Answer) {
@@ -45,7 +54,9 @@ final class FakeNode: Sendable {
         let node = FakeNode(answer)
         let server = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .childChannelInitializer { channel in
-                channel.pipeline.configureHTTPServerPipeline().flatMapThrowing {
+                channel.closeFuture.whenComplete { _ in node.closedCount.add(1, ordering: .relaxed)
+                }
+                return channel.pipeline.configureHTTPServerPipeline().flatMapThrowing {
                     try channel.pipeline.syncOperations.addHandler(Handler(node: node))
                 }
             }
@@ -84,6 +95,7 @@ final class FakeNode: Sendable {
         private let node: FakeNode
         private var path = ""
         private var body = ""
+        private var headers = HTTPHeaders()
 
         init(node: FakeNode) {
             self.node = node
@@ -91,9 +103,10 @@ final class FakeNode: Sendable {
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
             switch unwrapInboundIn(data) {
-            case .head(let head): (path, body) = (head.uri, "")
+            case .head(let head): (path, body, headers) = (head.uri, "", head.headers)
             case .body(let bytes): body += String(buffer: bytes)
-            case .end: reply(node.answer(to: Request(path: path, body: body)), context)
+            case .end:
+                reply(node.answer(to: Request(path: path, body: body, headers: headers)), context)
             }
         }
 
@@ -102,6 +115,19 @@ final class FakeNode: Sendable {
             case .silence: break
             case .end: context.close(promise: nil)
             case .begun(let text): write(200, Array(text.utf8), context)
+            case .broken(let text):
+                write(200, Array(text.utf8), context)
+                context.close(promise: nil)
+            case .endless(let headers):
+                let head = HTTPResponseHead(version: .http1_1, status: .ok, headers: headers)
+                context.write(wrapOutboundOut(.head(head)), promise: nil)
+                Task { [node, channel = context.channel] in
+                    let block = ByteBuffer(repeating: UInt8(ascii: "x"), count: 1 << 16)
+                    while true {
+                        try await channel.writeAndFlush(OutboundOut.body(.byteBuffer(block))).get()
+                        node.streamedBytes.add(block.readableBytes, ordering: .relaxed)
+                    }
+                }
             case .whole(let status, let text): finish(status, Array(text.utf8), context)
             case .bytes(let bytes): finish(200, bytes, context)
             }

@@ -6,7 +6,7 @@ import Synchronization
 /// When there is no room, the oldest connection without a session is closed. So another local user
 /// cannot lock the browser out by holding connections.
 final class BrowserConnections: Sendable {
-    /// A browser opens six. Each may need one to the node, which allows 256 for each address.
+    /// Half of what a node allows one address; a browser opens six.
     static let countMax = 128
 
     private struct Entry {

@@ -1,7 +1,7 @@
 import Glibc
 import NIOHTTP1
 
-/// Decides what `client dashboard` does with a browser's request. It performs no I/O.
+/// Decides what `client dashboard` does with a browser's request, without I/O.
 struct DashboardGate: Sendable {
     enum Verdict {
         /// Send this path and query to the node.
