@@ -24,6 +24,7 @@ package enum ClusterDecoders {
         ByteDecoder(TaskRecord.Submission.self, .settled),
         // Of an earlier version's, that there was no count yet is written down.
         ByteDecoder(TaskRow.self, .settled),
+        ByteDecoder(UseMessage.self),
         ByteDecoder("Cluster.ImageMessage", .canonical) { bytes in
             try ImageMessage(decoding: bytes).encoded
         },

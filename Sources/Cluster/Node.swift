@@ -168,6 +168,7 @@ package struct Node: Sendable {
             if arrays.sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
             sendFutureMessages(at: now, emit: emit)
         case .containersMeasured(let uses):
+            queries.use.measured(uses, at: now)
             guard !configuration.mutation.isOn(.ignoresMeasuredUse) else { break }
             scheduler.overuseMeasured(supervisor.overuse(in: uses))
         case .deadlineReached:

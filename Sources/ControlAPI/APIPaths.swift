@@ -10,6 +10,18 @@ package enum APIPaths {
     package static let events = "/v1/events"
     /// What each submitter's tasks have taken of the cluster.
     package static let usage = "/v1/usage"
+    /// The dashboard's page.
+    package static let dashboard = "/"
+    /// Task counts, and the nodes with their measured use.
+    package static let overview = "/v1/overview"
+    /// The queue's length over time.
+    package static let history = "/v1/history"
+    /// The attempts on each node in a period.
+    package static let timeline = "/v1/timeline"
+    /// What each submitter has queued and holds now.
+    package static let shares = "/v1/shares"
+    /// An array's members, counted by state in equal cells.
+    package static func members(_ array: String) -> String { "\(task(array))/members" }
     /// Join tokens: `POST` makes one.
     package static let tokens = "/v1/tokens"
     /// Tokens for this API: `POST` makes one.

@@ -49,6 +49,7 @@ import Testing
             leader: true, running: 0, cpus: 1, memory: 1, load: 0, incarnation: 1, version: "0",
             labels: [])
         (node.evicted, node.evictedBy, node.resources) = ("t", "n", [:])
+        (node.reserved, node.used) = (AmountView(.zero), AmountView(.zero))
         #expect(try keys(node) == schema("Node"))
         #expect(try keys(EvictRequest(cascade: true)) == schema("Evict"))
         #expect(try keys(EvictionView(evicted: [])) == schema("Evicted"))

@@ -382,7 +382,7 @@ import Testing
         ("evil.example:80", false), ("", false), ("10.0.0.1:80", false), ("localhost.x:1", false),
     ])
     func `only loopback names are taken for ours`(host: String, isOurs: Bool) {
-        #expect(APIMiddleware.isLoopback(host) == isOurs)
+        #expect(BrowserGuard.isLoopback(host) == isOurs)
     }
 }
 

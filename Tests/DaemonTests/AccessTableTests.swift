@@ -32,6 +32,14 @@ import Testing
             ]
         ),
         (
+            "reader bob alice ci boss",
+            [
+                "GET /", "GET /v1/overview", "GET /v1/history", "GET /v1/timeline",
+                "GET /v1/shares", "GET /v1/tasks/{id}/members",
+            ]
+        ),
+        ("reader alice ci boss", ["GET /v1/trees/{id}/entries", "GET /v1/trees/{id}/file"]),
+        (
             "reader alice ci boss",
             [
                 "GET /v1/tasks/{id}/logs", "GET /v1/tasks/{id}/stats", "GET /v1/tasks/{id}/chunks",

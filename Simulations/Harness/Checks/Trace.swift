@@ -188,6 +188,7 @@ package struct Trace {
         case .accepted: 41
         case .log: 42
         case .usage: 46
+        case .nodeUse(let uses, _): UInt64(uses.count) << 8 | 99
         case .call: 47
         case .joined: 43
         case .token: 44

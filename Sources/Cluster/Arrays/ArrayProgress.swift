@@ -143,9 +143,18 @@ struct ArrayProgress: Sendable {
     /// The members that `counts` has in some states.
     func members(in states: Set<TaskState>, rest: TaskState) -> MemberIndices {
         var found: [Range<Int>] = []
-        func add(_ positions: Range<Int>, _ state: TaskState) {
+        forEachRun(rest: rest) { positions, state in
             if states.contains(state) { found.append(positions) }
         }
+        var members = MemberIndices()
+        for positions in found.sorted(by: { $0.lowerBound < $1.lowerBound }) {
+            members.append(contentsOf: spec.indices.part(positions))
+        }
+        return members
+    }
+
+    /// Visits every member once, in runs of positions with one state; the runs are not sorted.
+    func forEachRun(rest: TaskState, _ add: (Range<Int>, TaskState) -> Void) {
         for chunks in finished.ranges.flatMap(failed.gaps) { add(positions(of: chunks), .complete) }
         for chunks in closed.ranges.flatMap(finished.gaps) { add(positions(of: chunks), .canceled) }
         for number in failed.ranges.joined() { listMembers(ofFailed: number, add) }
@@ -161,11 +170,6 @@ struct ArrayProgress: Sendable {
                 add(all.dropFirst(), rest)
             }
         }
-        var members = MemberIndices()
-        for positions in found.sorted(by: { $0.lowerBound < $1.lowerBound }) {
-            members.append(contentsOf: spec.indices.part(positions))
-        }
-        return members
     }
 
     // MARK: Helpers

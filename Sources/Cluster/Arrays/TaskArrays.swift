@@ -221,6 +221,10 @@ struct TaskArrays: Sendable {
         return counts
     }
 
+    /// The arrays without a close, and those of them that have started.
+    var openIDs: Set<TaskID> { index.open }
+    var runningIDs: Set<TaskID> { index.running }
+
     /// How many members the open arrays have in each state.
     var openMemberCounts: [TaskState: Int] {
         index.open.reduce(into: [:]) {

@@ -27,6 +27,9 @@ struct ArrayReport {
         array.progress.members(in: states, rest: restState)
     }
 
+    /// The state of every member.
+    var memberStates: MemberStates { MemberStates(array.progress, rest: restState) }
+
     /// Why no node starts another chunk, whatever room it has; `nil` when one may.
     var obstacle: String? {
         guard array.outcome == nil else { return nil }

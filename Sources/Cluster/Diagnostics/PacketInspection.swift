@@ -18,6 +18,7 @@ package enum PacketInspection {
             return (try? BlobMessage(decoding: Array(bytes))).map { "blobs \($0)" } ?? "unreadable"
         case .cancel(let bytes): return "bulk cancel, \(bytes.count) bytes"
         case .clock(let bytes): return "clock, \(bytes.count) bytes"
+        case .nodeUse(let bytes): return "node use, \(bytes.count) bytes"
         case .logQuery(let query): return "log query of \(query.container)"
         case .logAnswer(let read, _): return "log answer \(read.value)"
         case .logCopy(let id, let chunk):

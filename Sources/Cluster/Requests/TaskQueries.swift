@@ -38,9 +38,12 @@ struct TaskQueries: Sendable {
     private let node: NodeID
     private var probes = QueryTable<MeasureID, Probe>(countMax: probesMax)
     private var execs = QueryTable<CallQueryID, Exec>(countMax: execsMax)
+    /// Asks whole nodes what their tasks use.
+    var use: UsePoller
 
     init(node: NodeID) {
         self.node = node
+        use = UsePoller(node: node)
     }
 
     /// How many queries are in flight.
@@ -145,6 +148,8 @@ struct TaskQueries: Sendable {
             let id = execs.add(.peer(peer, theirs), &counter)
             let key = ExecSessionKey(caller: peer, number: number)
             return [timeout(id, command, at: now), .emit(.call(id, container, key, command))]
+        case .nodeUse(let bytes):
+            return use.received(Array(bytes), from: peer, supervisor, at: now)
         case .usageAnswer(let id, let sample):
             let probe = probes.removeClientQuery(id) { $0.kind == .stats && $0.holder == peer }
             return probe.map { [.reply($0.request, statsReply($0.task, sample))] } ?? []

@@ -66,7 +66,7 @@ extension Node {
             let actions = logs.received(
                 message, from: peer, table, membership, &queryCounter, at: now)
             perform(actions, at: now, emit: emit)
-        case .usageQuery, .usageAnswer, .signal, .signalAnswer, .callQuery, .callAnswer:
+        case .usageQuery, .usageAnswer, .nodeUse, .signal, .signalAnswer, .callQuery, .callAnswer:
             let actions = queries.received(message, from: peer, supervisor, &queryCounter, at: now)
             perform(actions, at: now, emit: emit)
         case .forgotten(let node, let token):

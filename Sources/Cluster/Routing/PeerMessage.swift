@@ -20,6 +20,8 @@ enum PeerMessage {
     case usageQuery(MeasureID, ContainerID)
     /// What a measurement gave; `nil` when there is no such container.
     case usageAnswer(MeasureID, UsageSample?)
+    /// A `UseMessage`; only for peers with `FeatureLevel.schedules`.
+    case nodeUse(ArraySlice<UInt8>)
     /// Carry out a call's command at a container of yours; the number is that of the call.
     case callQuery(CallQueryID, ContainerID, number: UInt64, ExecSessionCommand)
     /// What came of a call's command.
@@ -65,6 +67,7 @@ enum PeerMessage {
         case signal = 22
         case signalAnswer = 23
         case forgotten = 24
+        case nodeUse = 28
         case callQuery = 30
         case callAnswer = 31
         case image = 40
@@ -128,6 +131,7 @@ enum PeerMessage {
             writer.varint(read.value)
             container.encode(into: &writer)
             start.encode(into: &writer)
+        case .nodeUse(let bytes): return PeerMessage.wrap(.nodeUse, bytes)
         case .usageQuery(let id, let container):
             writer.byte(Kind.usageQuery.rawValue)
             writer.varint(id.value)
@@ -201,6 +205,7 @@ enum PeerMessage {
             let read = LogReadID(try reader.varint())
             let container = try ContainerID(from: &reader)
             self = .copyQuery(read, container, try LogStart(from: &reader))
+        case .nodeUse: self = .nodeUse(reader.rest())
         case .usageQuery:
             let id = MeasureID(try reader.varint())
             self = .usageQuery(id, try ContainerID(from: &reader))

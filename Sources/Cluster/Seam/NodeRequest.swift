@@ -23,6 +23,8 @@ package enum NodeRequest: Sendable {
     case readChunkLog(ChunkID, attempt: FencingToken?, from: LogStart, waitAtMost: Duration)
     /// Measure what a running task uses, wherever it runs; answered by `usage`.
     case stats(TaskID)
+    /// Report what the tasks of each node use; answered at once by `nodeUse`.
+    case nodeUse
     /// Begin a call to a running task, wherever it runs; answered by `call`.
     case openCall(TaskID, ExecSessionTarget)
     /// Go on with a call; answered by `call`.
@@ -94,6 +96,9 @@ package enum NodeReply: Sendable {
     case log(LogChunk, attempt: FencingToken?)
     /// What a running task uses at this moment.
     case usage(UsageSample)
+    /// What the tasks of each node use, where that is known; with `awaitsAnswers`, more may be known
+    /// in a moment.
+    case nodeUse([NodeID: Resources], awaitsAnswers: Bool)
     /// Which call it is, and what the node that runs the task says.
     case call(Call, ExecSessionReply)
     /// This node now belongs to the cluster.

@@ -215,6 +215,10 @@ package struct NodeView: Codable, Hashable, Sendable {
     package var resources: [String: ResourceView]?
     /// The largest reserved share of any of these.
     package var load: Double
+    /// What its tasks reserve; absent from a node of an earlier version.
+    package var reserved: AmountView?
+    /// What its tasks use, as measured; only in an overview, and absent there when it is unknown.
+    package var used: AmountView?
     /// The SWIM incarnation number.
     package var incarnation: UInt64
     /// The version of its software.

@@ -4,7 +4,7 @@ import HTTPTypes
 import Hummingbird
 import Model
 
-/// Rejects requests from web pages, and turns errors into the API's status codes and error body.
+/// Rejects requests from other web sites, and turns errors into the API's status codes and error body.
 struct APIMiddleware: RouterMiddleware {
     /// How the requests come in.
     let listener: APIListener
@@ -13,8 +13,19 @@ struct APIMiddleware: RouterMiddleware {
         _ request: Request, context: APIContext,
         next: (Request, APIContext) async throws -> Response
     ) async throws -> Response {
+        var response = try await respond(to: request, context: context, next: next)
+        BrowserGuard.protect(&response)
+        return response
+    }
+
+    private func respond(
+        to request: Request, context: APIContext,
+        next: (Request, APIContext) async throws -> Response
+    ) async throws -> Response {
         do {
-            try keepPagesOut(request)
+            guard BrowserGuard.admits(request.head, on: listener) else {
+                throw HTTPError(.forbidden)
+            }
             return try await next(request, context)
         } catch let denied as AccessDenied {
             var response = try answer(denied.status, denied.code, denied.message)
@@ -37,29 +48,11 @@ struct APIMiddleware: RouterMiddleware {
         }
     }
 
-    /// A web page in a browser on this machine can send requests to loopback; none may run commands.
-    ///
-    /// Browsers name the page's origin in everything that could change something, and the name by
-    /// which the page reached us in all else. Where a token is needed none has it.
-    private func keepPagesOut(_ request: Request) throws {
-        guard case .openLoopback = listener else { return }
-        let host = request.head.authority ?? ""
-        guard request.headers[.origin] == nil, APIMiddleware.isLoopback(host) else {
-            throw HTTPError(.forbidden)
-        }
-    }
-
-    static func isLoopback(_ authority: String) -> Bool {
-        if authority.hasPrefix("[") { return authority.hasPrefix("[::1]") }
-        let host = authority.split(separator: ":", omittingEmptySubsequences: false).first ?? ""
-        return host == "localhost" || PeerAddress("\(host):0")?.ip.first == 127
-    }
-
     private func answer(_ error: HTTPError, to request: Request) throws -> Response {
         switch error.status {
         case .notFound:
             let path = request.uri.path
-            let routes = APIServer.routes.filter { $0.matches(path) }
+            let routes = (APIServer.routes + DashboardFile.routes).filter { $0.matches(path) }
             let exact = routes.filter { $0.path == path }
             let allowed = (exact.isEmpty ? routes : exact).map(\.method.rawValue)
             guard allowed.isEmpty else {
@@ -81,8 +74,8 @@ struct APIMiddleware: RouterMiddleware {
         case .forbidden:
             return try answer(
                 .forbidden, "forbidden",
-                "requests from web pages are not allowed; use the client, or a local program "
-                    + "that connects to a loopback address")
+                "requests from other web pages are not allowed; use the client, 'client dashboard', "
+                    + "or a local program that connects to a loopback address")
         default:
             return try answer(error.status, "invalid", error.body ?? "\(error.status)")
         }

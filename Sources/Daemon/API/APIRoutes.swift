@@ -38,7 +38,7 @@ extension APIServer {
     /// All that the API offers; `openapi.json` describes the same.
     static let routes: [APIRoute] =
         taskRoutes + arrayRoutes + clusterRoutes + imageRoutes + fileRoutes + operatorRoutes
-        + accessRoutes + scheduleRoutes
+        + accessRoutes + scheduleRoutes + dashboardRoutes + browsingRoutes
 
     private static let taskRoutes = [
         APIRoute(.get, APIPaths.tasks, .everyRole) { server, request, _ in

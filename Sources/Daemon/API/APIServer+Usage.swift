@@ -7,15 +7,9 @@ import Model
 extension APIServer {
     func usage(_ request: Request) async throws -> Response {
         let (parameters, now) = (request.uri.queryParameters, NodeDriver.wallTime)
-        func time(_ name: String) throws -> WallTime? {
-            guard let text = parameters.get(name) else { return nil }
-            do {
-                return try Quantities.time(text, now: now)
-            } catch {
-                throw InvalidInput("\(name): \(error.description)")
-            }
-        }
-        let period = UsagePeriod(since: try time("since"), until: try time("until"))
+        let period = UsagePeriod(
+            since: try parameters.time("since", now: now),
+            until: try parameters.time("until", now: now))
         if let since = period.since, since >= period.until ?? now {
             throw InvalidInput(
                 "the period is empty: since (\(Quantities.text(since))) must be before "

@@ -25,6 +25,10 @@ struct APIServer: Sendable {
     let userFiles = UserFiles()
     /// Reads blobs that other nodes store.
     let relay: TreeRelay
+    /// Scans the task table, and keeps results for pages that poll; the copies of a server share them.
+    let scanner: TableScanner
+    let sharedReplies = SharedResults<[String?], ByteBuffer>()
+    let sharedPages = SharedResults<TaskSelection, TaskSelection.Page>()
     /// Records who did what.
     let auditLog: AuditLog
     /// What the audit log will say of the request that is being answered.
@@ -59,6 +63,7 @@ struct APIServer: Sendable {
         self.listener = listener
         self.blobBodies = blobBodies
         relay = TreeRelay(driver: driver)
+        scanner = TableScanner(driver: driver)
         auditLog = AuditLog(driver.logger)
     }
 
@@ -94,7 +99,7 @@ struct APIServer: Sendable {
     private func router() -> Router<APIContext> {
         let router = Router(context: APIContext.self)
         router.add(middleware: APIMiddleware(listener: listener))
-        for route in APIServer.routes {
+        for route in APIServer.routes + DashboardFile.routes {
             let action = route.action
             router.on(RouterPath(route.path), method: route.method) { request, context in
                 let id = context.parameters.get("id") ?? ""
@@ -256,14 +261,24 @@ struct APIServer: Sendable {
 }
 
 extension Response {
-    /// An answer in JSON, with a line's end for people who look at it.
+    /// An answer in JSON.
     init(json value: some Encodable, status: HTTPResponse.Status) throws {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        var body = ByteBuffer(bytes: try encoder.encode(value))
-        body.writeString("\n")
+        self.init(encodedJSON: try ByteBuffer(json: value), status: status)
+    }
+
+    init(encodedJSON body: ByteBuffer, status: HTTPResponse.Status) {
         self.init(
             status: status, headers: [.contentType: "application/json"],
             body: ResponseBody(byteBuffer: body))
+    }
+}
+
+extension ByteBuffer {
+    /// A value in JSON, with a line's end for people who look at it.
+    init(json value: some Encodable) throws {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        self.init(bytes: try encoder.encode(value))
+        writeString("\n")
     }
 }

@@ -15,43 +15,34 @@ struct TaskListing: Sendable {
     private enum Cursor: Sendable {
         /// The table, from this task on.
         case table(from: TaskID?)
-        /// These tasks, which a window has selected.
+        /// These tasks, which a scan has selected.
         case selected(ArraySlice<TaskID>)
     }
 
-    private let driver: NodeDriver
-    private let caller: Caller
-    private let states: Set<TaskState>
-    private let filter: TaskFilter
-    /// Any of these submitters; with none, any task.
-    private let submitters: Set<String>
-    private let window: TaskWindow
+    private let server: APIServer
+    private let selection: TaskSelection
     private let isFramed: Bool
 
     /// How much of a list is written at once, or little more than a task over it, in bytes.
     private static let partSizeBytes = 64 << 10
 
     /// Reads the request's parameters.
-    init(_ request: Request, driver: NodeDriver, caller: Caller) throws {
-        self.caller = caller
-        let parameters = request.uri.queryParameters
-        self.driver = driver
-        states = try TaskListing.states(in: parameters)
-        filter = TaskFilter(
-            names: parameters.getAll("name").map { String($0) },
-            labels: parameters.getAll("label").map { String($0) })
-        submitters = Set(parameters.getAll("submitter"))
-        window = try TaskWindow(now: NodeDriver.wallTime) { parameters.get($0) }
+    init(_ request: Request, server: APIServer) throws {
+        self.server = server
+        selection = try TaskSelection(request)
         isFramed = request.acceptsFrames
     }
 
     func response() async throws -> Response {
         var headers: HTTPFields = [.contentType: isFramed ? APIPaths.frames : "application/json"]
         var cursor = Cursor.table(from: nil)
-        if !window.isWhole, let header = HTTPField.Name(TaskWindow.omittedHeader) {
-            let (ids, omittedCount) = try await select()
-            cursor = .selected(ids[...])
-            headers[header] = "\(omittedCount)"
+        if selection.needsScan, let omitted = HTTPField.Name(TaskWindow.omittedHeader),
+            let next = HTTPField.Name(TaskWindow.nextHeader)
+        {
+            let page = try await select()
+            cursor = .selected(page.ids[...])
+            headers[omitted] = "\(page.omittedCount)"
+            headers[next] = page.next?.description
         }
         // The first part comes before the headers, so that its failure can be an error.
         let first = try await part(at: cursor)
@@ -62,10 +53,10 @@ struct TaskListing: Sendable {
             var separator = ""
             var current = first
             while true {
-                for task in current.found
-                where selects(task.spec.name, task.spec.labels, by: task.spec.submitter) {
+                for task in current.found where selection.search.admits(task.spec) {
+                    let view = TaskView(listed: task).shown(to: server.caller)
                     buffer.writeString(separator)
-                    buffer.writeBytes(try encoder.encode(TaskView(listed: task).shown(to: caller)))
+                    buffer.writeBytes(try encoder.encode(view))
                     separator = isFramed ? "\n" : ","
                     guard buffer.readableBytes >= TaskListing.partSizeBytes else { continue }
                     try await writer.write(buffer)
@@ -81,28 +72,16 @@ struct TaskListing: Sendable {
         return Response(status: .ok, headers: headers, body: body)
     }
 
-    private func selects(_ name: String?, _ labels: [String], by submitter: String?) -> Bool {
-        (submitters.isEmpty || submitter.map(submitters.contains) == true)
-            && filter.contains(name: name, labels: labels)
-    }
-
-    /// Finds the matching tasks within the window from summaries alone.
-    private func select() async throws -> (items: [TaskID], omittedCount: Int) {
-        var selection = TaskWindowFilter<TaskID>(window)
-        var next: TaskID?
-        repeat {
-            let page = try await driver.read { [next] in $0.taskSummaries(from: next) }
-            for task in page.found
-            where states.contains(task.state) && selects(task.name, task.labels, by: task.submitter)
-            {
-                selection.add(task.id, ended: task.ended)
-            }
-            next = page.next
-        } while next != nil
-        return selection.finish()
+    private func select() async throws -> TaskSelection.Page {
+        let scan = { @Sendable [scanner = server.scanner, selection] in
+            try await scanner.run(on: { TableSnapshot(of: $0) }) { selection.page(in: $0) }
+        }
+        guard selection.isShared else { return try await scan() }
+        return try await server.sharedPages.value(for: selection, compute: scan)
     }
 
     private func part(at cursor: Cursor) async throws -> (found: [TaskStatus], next: Cursor?) {
+        let (driver, states) = (server.driver, selection.search.states)
         switch cursor {
         case .table(let first):
             let page = try await driver.read { $0.tasks(from: first, in: states) }
@@ -117,22 +96,10 @@ struct TaskListing: Sendable {
             )
         }
     }
-
-    /// The states of the tasks that are wanted: all, unless some are named.
-    private static func states(in parameters: Parameters) throws -> Set<TaskState> {
-        let wanted = try parameters.getAll("state").map { text in
-            guard let state = TaskState(rawValue: text) else {
-                let all = TaskState.allCases.map(\.rawValue).joined(separator: ", ")
-                throw InvalidInput("state: expected one of \(all), got \(text)")
-            }
-            return state
-        }
-        return Set(wanted.isEmpty ? TaskState.allCases : wanted)
-    }
 }
 
 extension APIServer {
     func list(_ request: Request) async throws -> Response {
-        try await TaskListing(request, driver: driver, caller: caller).response()
+        try await TaskListing(request, server: self).response()
     }
 }

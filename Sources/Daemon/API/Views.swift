@@ -87,6 +87,7 @@ extension NodeView {
             cpus: Double(node.capacity.cpuMillis) / 1_000, memory: node.capacity.memoryBytes,
             load: (node.load * 1_000).rounded() / 1_000, incarnation: node.incarnation,
             version: node.version, labels: node.labels)
+        reserved = AmountView(node.reserved)
         let (used, total) = (node.reserved.counts, node.capacity.counts)
         resources = (used + total).entries.reduce(into: [:]) {
             $0[$1.name] = ResourceView(used: used[$1.name], total: total[$1.name])

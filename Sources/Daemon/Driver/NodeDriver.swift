@@ -22,6 +22,7 @@ final class NodeDriver: @unchecked Sendable {
     let images: ImageService
     /// This node's blobs, and those of its peers.
     let blobs: BlobService
+    let queueHistory = QueueHistory()
     let dataDirectory: String
     let logger: Logger
     private var store: DurableStore?
@@ -90,6 +91,7 @@ final class NodeDriver: @unchecked Sendable {
                 [self] _ in
                 handle(.wallClock(NodeDriver.wallTime))
                 handle(.pressure(pressure))
+                self.node?.ask { queueHistory.record(QueueLength(of: $0), at: NodeDriver.wallTime) }
                 runner?.measureAll { [self] uses in
                     loop.execute { [self] in handle(.containersMeasured(uses)) }
                 }

@@ -135,7 +135,7 @@ extension APIServer {
 
     // MARK: Helpers
 
-    private static func digest(inPath id: String) throws -> BlobDigest {
+    static func digest(inPath id: String) throws -> BlobDigest {
         // Many HTTP libraries escape the colon.
         try digest(id.replacing("%3A", with: ":").replacing("%3a", with: ":"), in: "id")
     }

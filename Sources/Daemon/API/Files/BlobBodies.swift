@@ -54,20 +54,53 @@ final class BlobBodies: Sendable {
         let slot = try await downloads.take()
         defer { withExtendedLifetime(slot) {} }
         let bytes = try await load()
-        let body = ResponseBody(contentLength: bytes.count) { [stallMax] writer in
+        return BlobBodies.response(sizeBytes: bytes.count) { [self] writer in
             defer { withExtendedLifetime(slot) {} }
-            let watchdog = StallWatchdog(closing: connection, after: stallMax)
-            defer { watchdog.stop() }
-            // In pieces, because a write returns once it is queued: the whole blob would outlive its slot.
-            for begin in stride(from: 0, to: bytes.count, by: Self.pieceSizeBytes) {
-                let end = min(begin + Self.pieceSizeBytes, bytes.count)
-                try await writer.write(ByteBuffer(bytes: bytes[begin..<end]))
-                watchdog.advance()
+            try await write(bytes[...], to: &writer, on: connection)
+        }
+    }
+
+    /// A response whose body is read from `source` blob by blob, until `next` returns `nil`.
+    ///
+    /// Each blob waits for a slot anew, so that a long download does not keep others out.
+    func response<Source: Sendable>(
+        sizeBytes: Int, on connection: (any NIOCore.Channel)?, from source: Source,
+        next: @escaping @Sendable (inout Source) async throws -> ArraySlice<UInt8>?
+    ) -> Response {
+        BlobBodies.response(sizeBytes: sizeBytes) { [self] writer in
+            var source = source
+            while true {
+                let slot = try await downloads.take()
+                defer { withExtendedLifetime(slot) {} }
+                guard let bytes = try await next(&source) else { return }
+                try await write(bytes, to: &writer, on: connection)
             }
+        }
+    }
+
+    private static func response(
+        sizeBytes: Int,
+        write: @escaping @Sendable (inout any ResponseBodyWriter) async throws -> Void
+    ) -> Response {
+        let body = ResponseBody(contentLength: sizeBytes) { writer in
+            try await write(&writer)
             try await writer.finish(nil)
         }
         return Response(
             status: .ok, headers: [.contentType: "application/octet-stream"], body: body)
+    }
+
+    private func write(
+        _ bytes: ArraySlice<UInt8>, to writer: inout any ResponseBodyWriter,
+        on connection: (any NIOCore.Channel)?
+    ) async throws {
+        let watchdog = StallWatchdog(closing: connection, after: stallMax)
+        defer { watchdog.stop() }
+        // In pieces, because a write returns once it is queued: the whole blob would outlive its slot.
+        for begin in stride(from: bytes.startIndex, to: bytes.endIndex, by: Self.pieceSizeBytes) {
+            try await writer.write(ByteBuffer(bytes: bytes[begin...].prefix(Self.pieceSizeBytes)))
+            watchdog.advance()
+        }
     }
 
     /// Waits for a slot, and leaves the body in the kernel's buffers meanwhile.

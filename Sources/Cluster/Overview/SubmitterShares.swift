@@ -1,0 +1,47 @@
+import Gossip
+package import Model
+
+/// What each submitter has in the queue and holds of the cluster, at one moment.
+package struct SubmitterShares: Sendable {
+    /// One submitter's unfinished work.
+    package struct Share: Sendable {
+        /// Its tasks and array members that wait, and that are claimed or running.
+        package var length = QueueLength(queued: 0, running: 0)
+        /// What the latter reserve.
+        package var reserved = Resources.zero
+    }
+
+    /// What all nodes together give to tasks, as the scheduler counts it.
+    package let capacity: Resources
+    private let table: TableSnapshot
+    private var queuedMembers: [TaskID: Int] = [:]
+
+    /// Takes what `bySubmitter` needs from a node; no single task is visited.
+    package init(of node: Node) {
+        capacity = node.scheduler.holders.capacity(of: node.membership)
+        table = TableSnapshot(of: node)
+        for id in node.arrays.openIDs {
+            queuedMembers[id] = node.arrays.report(id)?.status.counts[.queued]
+        }
+    }
+
+    /// Scans the table; the key `nil` has the tasks that an older version took in.
+    package func bySubmitter() -> [String?: Share] {
+        var shares: [String?: Share] = [:]
+        table.forEach { record in
+            let state = record.state
+            guard !state.isTerminal, record.isTask else { return }
+            let submission = record.content.submission
+            let submitter = submission.content.spec.submitter
+            if state != .queued {
+                var share = shares[submitter] ?? Share()
+                share.length.running += 1
+                share.reserved = share.reserved + submission.content.spec.resources
+                shares[submitter] = share
+            } else if record.isListed {
+                shares[submitter, default: Share()].length.queued += queuedMembers[record.id] ?? 1
+            }
+        }
+        return shares
+    }
+}

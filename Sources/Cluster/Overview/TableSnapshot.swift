@@ -1,0 +1,41 @@
+import CRDT
+import Model
+
+/// A node's task table at one moment, to be scanned away from the node's thread.
+///
+/// Taking it copies no record. The table is copy-on-write, so the node copies only the parts that it
+/// changes while the snapshot lives.
+package struct TableSnapshot: Sendable {
+    private let tasks: TableReplica.Tasks
+    private let runningArrays: Set<TaskID>
+    /// The members' names.
+    let names: [NodeID: String]
+
+    /// Takes a snapshot.
+    package init(of node: Node) {
+        tasks = node.table.tasks
+        runningArrays = node.arrays.runningIDs
+        names = Dictionary(node.memberNames) { first, _ in first }
+    }
+
+    subscript(id: TaskID) -> TaskRecord? { tasks[id] }
+
+    /// Visits every record in order of IDs, chunks, result pages and schedules too.
+    func forEach(_ body: (TaskRecord) -> Void) {
+        tasks.forEach(from: TableRange.whole.lower, to: nil) { _, record in
+            body(record)
+            return true
+        }
+    }
+
+    /// A task's visible state; the table takes an open array for queued.
+    func state(of record: TaskRecord) -> TaskState {
+        let state = record.state
+        return state == .queued && runningArrays.contains(record.id) ? .running : state
+    }
+
+    /// The members that have this name or ID.
+    func nodes(named name: String) -> Set<NodeID> {
+        Set(names.filter { $0.value == name || "\($0.key)" == name }.keys)
+    }
+}

@@ -1,0 +1,126 @@
+package import Model
+
+/// An amount of CPU and memory.
+package struct AmountView: Codable, Hashable, Sendable {
+    /// Cores.
+    package var cpus: Double
+    /// Bytes of memory.
+    package var memory: UInt64
+
+    /// Makes a view.
+    package init(cpus: Double, memory: UInt64) {
+        self.cpus = cpus
+        self.memory = memory
+    }
+
+    /// Shows the CPU and memory of some resources.
+    package init(_ resources: Resources) {
+        self.init(cpus: Double(resources.cpuMillis) / 1_000, memory: resources.memoryBytes)
+    }
+}
+
+/// The reply to `GET /v1/overview`: the cluster as one node sees it now.
+package struct OverviewView: Codable, Hashable, Sendable {
+    /// The node's clock, in milliseconds since 1970.
+    package var nowMilliseconds: Int64
+    /// The name of the node that answers.
+    package var node: String
+    /// How many tasks are in each state; an array counts once.
+    package var tasks: [String: Int]
+    /// How many members of unfinished arrays are in each state.
+    package var members: [String: Int]
+    /// How many single tasks and array members wait.
+    package var queued: Int
+    /// How many are claimed or running.
+    package var running: Int
+    /// The nodes by name, with their measured use.
+    package var nodes: [NodeView]
+
+    enum CodingKeys: String, CodingKey {
+        case node, tasks, members, queued, running, nodes
+        case nowMilliseconds = "now_ms"
+    }
+
+    /// Makes a view.
+    package init(
+        nowMilliseconds: Int64, node: String, tasks: [String: Int], members: [String: Int],
+        queued: Int, running: Int, nodes: [NodeView]
+    ) {
+        self.nowMilliseconds = nowMilliseconds
+        self.node = node
+        self.tasks = tasks
+        self.members = members
+        self.queued = queued
+        self.running = running
+        self.nodes = nodes
+    }
+}
+
+/// The reply to `GET /v1/history`: the queue over time.
+package struct QueueHistoryView: Codable, Hashable, Sendable {
+    /// The node's clock, in milliseconds since 1970.
+    package var nowMilliseconds: Int64
+    /// How much time one sample covers.
+    package var intervalSeconds: Int
+    /// The samples, oldest first; none is from before the daemon started.
+    package var samples: [QueueSampleView]
+
+    enum CodingKeys: String, CodingKey {
+        case samples
+        case nowMilliseconds = "now_ms"
+        case intervalSeconds = "interval_seconds"
+    }
+
+    /// Makes a view.
+    package init(nowMilliseconds: Int64, intervalSeconds: Int, samples: [QueueSampleView]) {
+        self.nowMilliseconds = nowMilliseconds
+        self.intervalSeconds = intervalSeconds
+        self.samples = samples
+    }
+}
+
+/// The peak of the queue in one interval; an array counts with each of its members.
+package struct QueueSampleView: Codable, Hashable, Sendable {
+    /// The interval's start, in milliseconds since 1970.
+    package var timeMilliseconds: Int64
+    /// How many tasks waited.
+    package var queued: Int
+    /// How many were claimed or running.
+    package var running: Int
+
+    enum CodingKeys: String, CodingKey {
+        case queued, running
+        case timeMilliseconds = "time_ms"
+    }
+
+    /// Makes a view.
+    package init(timeMilliseconds: Int64, queued: Int, running: Int) {
+        self.timeMilliseconds = timeMilliseconds
+        self.queued = queued
+        self.running = running
+    }
+}
+
+/// One submitter in the reply to `GET /v1/shares`; an array counts with each of its members.
+package struct ShareView: Codable, Hashable, Sendable {
+    /// The submitter; absent for the tasks that an earlier version took in.
+    package var submitter: String?
+    /// How many of its tasks wait.
+    package var queued: Int
+    /// How many are claimed or running.
+    package var running: Int
+    /// What those reserve.
+    package var reserved: AmountView
+    /// The largest fraction of any resource of the cluster that they reserve, from 0 to 1.
+    package var share: Double
+
+    /// Makes a view.
+    package init(submitter: String?, queued: Int, running: Int, reserved: AmountView, share: Double)
+    {
+        self.submitter = submitter
+        self.queued = queued
+        self.running = running
+        self.reserved = reserved
+        self.share = share
+    }
+}

@@ -1,0 +1,103 @@
+import Cluster
+import ControlAPI
+import Hummingbird
+import Model
+
+/// Which tasks a request to `GET /v1/tasks` asks for, and in which order.
+struct TaskSelection: Hashable, Sendable {
+    /// The tasks that were selected.
+    struct Page: Sendable {
+        var ids: [TaskID]
+        /// How many other tasks match.
+        var omittedCount: Int
+        /// The value of `before` that continues with older tasks, if there are any.
+        var next: TaskID?
+    }
+
+    private(set) var search = TaskSearch()
+    let window: TaskWindow
+    /// Leaves out this task and all that were submitted later.
+    private var before: TaskID?
+    private let isNewestFirst: Bool
+    /// Whether a selection that was made a moment ago will do.
+    private let allowsStale: Bool
+
+    /// The largest selection that is kept for other requests.
+    private static let sharedCountMax = 1_000
+
+    /// Reads a request's parameters.
+    init(_ request: Request) throws {
+        let parameters = request.uri.queryParameters
+        search.states = try TaskSelection.states(in: parameters)
+        search.filter = TaskFilter(
+            names: parameters.getAll("name").map { String($0) },
+            labels: parameters.getAll("label").map { String($0) })
+        search.submitters = Set(parameters.getAll("submitter"))
+        search.node = parameters.get("node")
+        search.isArray = try parameters.choice("kind", "array", or: "task")
+        search.words = try TaskSelection.words(in: request.formParameters.get("search") ?? "")
+        window = try TaskWindow(now: NodeDriver.wallTime) { parameters.get($0) }
+        isNewestFirst = try parameters.choice("order", "newest", or: "oldest") ?? false
+        allowsStale = try parameters.choice("stale", "true", or: "false") ?? false
+        guard let text: String = parameters.get("before") else { return }
+        before = TaskID(text)
+        guard before != nil else {
+            throw InvalidInput("before: expected a whole task ID, got \(text)")
+        }
+    }
+
+    /// Whether the tasks must be found before the first is written; otherwise the table is streamed.
+    var needsScan: Bool {
+        !window.isWhole || before != nil || isNewestFirst || !search.words.isEmpty
+            || search.node != nil || search.isArray != nil
+    }
+
+    /// Whether requests with the same selection may share one page.
+    var isShared: Bool { allowsStale && window.limit ?? .max <= TaskSelection.sharedCountMax }
+
+    /// Finds the tasks.
+    func page(in table: TableSnapshot) -> Page {
+        let matches = search.matches(in: table)
+        let earlier = before.map { id in matches.prefix { $0.id < id } } ?? matches[...]
+        var page = Page(ids: [], omittedCount: 0)
+        if window.newest == .submitted {
+            let recent = window.since.map { since in
+                earlier.filter { $0.ended ?? since >= since }[...]
+            }
+            let candidates = recent ?? earlier
+            page.ids = candidates.suffix(window.limit ?? .max).map(\.id)
+            page.next = page.ids.count < candidates.count ? page.ids.first : nil
+        } else {
+            var filter = TaskWindowFilter<TaskID>(window)
+            for match in earlier { filter.add(match.id, ended: match.ended) }
+            page.ids = filter.finish().items
+        }
+        page.omittedCount = matches.count - page.ids.count
+        if isNewestFirst { page.ids.reverse() }
+        return page
+    }
+
+    /// The states of the tasks that are wanted: all, unless some are named.
+    private static func states(in parameters: Parameters) throws -> Set<TaskState> {
+        let wanted = try parameters.getAll("state").map { text in
+            guard let state = TaskState(rawValue: text) else {
+                let all = TaskState.allCases.map(\.rawValue).joined(separator: ", ")
+                throw InvalidInput("state: expected one of \(all), got \(text)")
+            }
+            return state
+        }
+        return Set(wanted.isEmpty ? TaskState.allCases : wanted)
+    }
+
+    private static func words(in text: String) throws -> [String] {
+        let words = text.split(whereSeparator: \.isWhitespace).map(String.init)
+        guard words.count <= TaskSearch.wordsMax,
+            words.allSatisfy({ $0.utf8.count <= TaskSearch.wordSizeBytesMax })
+        else {
+            throw InvalidInput(
+                "search: expected at most \(TaskSearch.wordsMax) words of up to "
+                    + "\(TaskSearch.wordSizeBytesMax) bytes each; shorten the search")
+        }
+        return words
+    }
+}

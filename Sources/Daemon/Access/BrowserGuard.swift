@@ -1,0 +1,48 @@
+import ControlAPI
+import HTTPTypes
+import Hummingbird
+import Model
+
+/// Keeps other web sites from using the API through a browser, and users' data from running in one.
+enum BrowserGuard {
+    private static let fetchSite = HTTPField.Name("sec-fetch-site")
+
+    /// What every response gets unless its route has set the header.
+    ///
+    /// A browser that opens a log or a file neither takes it for HTML nor runs anything in it, and no
+    /// other site can embed a response. There is no CORS header, so none can read one.
+    private static let protectiveHeaders: [HTTPField] = [
+        ("content-security-policy", "default-src 'none'; sandbox; frame-ancestors 'none'"),
+        ("x-content-type-options", "nosniff"), ("referrer-policy", "no-referrer"),
+        ("cross-origin-resource-policy", "same-origin"), ("cache-control", "no-store"),
+    ].compactMap { name, value in HTTPField.Name(name).map { HTTPField(name: $0, value: value) } }
+
+    static func protect(_ response: inout Response) {
+        for field in protectiveHeaders where !response.headers.contains(field.name) {
+            response.headers.append(field)
+        }
+    }
+
+    /// Whether a request may go on; only the node's own page may use a listener that has no tokens.
+    ///
+    /// Any page can send requests to loopback, and so to a socket that SSH forwards there. Browsers
+    /// send `Origin` with everything that could change something. `Host` exposes a site that has
+    /// pointed its own name at loopback. Over TLS a request needs a token, which no browser adds.
+    static func admits(_ head: HTTPRequest, on listener: APIListener) -> Bool {
+        if case .tls = listener { return true }
+        let (host, origin) = (head.authority ?? "", head.headerFields[.origin])
+        if case .openLoopback = listener, !isLoopback(host) { return false }
+        let site = fetchSite.flatMap { head.headerFields[$0] }
+        guard origin != nil || site != nil else { return true }
+        guard isLoopback(host), origin == nil || origin == "http://\(host)" else { return false }
+        // A link on another site may lead to the page.
+        return site == nil || site == "same-origin" || site == "none"
+            || head.method == .get && head.path == APIPaths.dashboard
+    }
+
+    static func isLoopback(_ authority: String) -> Bool {
+        if authority.hasPrefix("[") { return authority.hasPrefix("[::1]") }
+        let host = authority.split(separator: ":", omittingEmptySubsequences: false).first ?? ""
+        return host == "localhost" || PeerAddress("\(host):0")?.ip.first == 127
+    }
+}

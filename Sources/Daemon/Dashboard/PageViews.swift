@@ -1,0 +1,138 @@
+import Cluster
+import ControlAPI
+import FileTrees
+import Model
+
+// Replies that only the dashboard's page reads, so the client has no decoder for them.
+
+/// The reply to `GET /v1/timeline`; times are milliseconds since 1970.
+struct TimelineView: Encodable {
+    struct Attempt: Encodable {
+        let task: String
+        let name: String
+        let submitter: String?
+        /// The chunk's number, its first member's index, and how many members it has.
+        let chunk: Int?
+        let member: UInt32?
+        let members: Int?
+        let node: String
+        let nodeID: String
+        let attempt: Int
+        let state: String
+        let start: Int64
+        let end: Int64?
+        let isEndEstimated: Bool?
+
+        enum CodingKeys: String, CodingKey {
+            case task, name, submitter, chunk, member, members, node, attempt, state
+            case nodeID = "node_id"
+            case start = "start_ms"
+            case end = "end_ms"
+            case isEndEstimated = "end_estimated"
+        }
+    }
+
+    let now: Int64
+    let since: Int64
+    let until: Int64
+    let attempts: [Attempt]
+    let omitted: Int
+    let completeSince: Int64?
+    let incomplete: Bool
+
+    enum CodingKeys: String, CodingKey {
+        case attempts, omitted, incomplete
+        case now = "now_ms"
+        case since = "since_ms"
+        case until = "until_ms"
+        case completeSince = "complete_since_ms"
+    }
+
+    init(_ timeline: Timeline, of period: ClosedRange<WallTime>, now: WallTime) {
+        self.now = now.milliseconds
+        (since, until) = (period.lowerBound.milliseconds, period.upperBound.milliseconds)
+        attempts = timeline.attempts.map { Attempt($0, nodeName: timeline.names[$0.node]) }
+        (omitted, incomplete) = (timeline.omittedCount, timeline.isIncomplete)
+        completeSince = timeline.completeSince?.milliseconds
+    }
+}
+
+extension TimelineView.Attempt {
+    /// How much of its command names a task that has no name, in Unicode scalars.
+    private static let commandLengthMax = 80
+
+    init(_ attempt: Timeline.Attempt, nodeName: String?) {
+        let spec = attempt.spec
+        let indices = attempt.chunk.flatMap { spec.array?.indices(ofChunks: $0...$0) }
+        let command = spec.command.lazy.map(\.unicodeScalars).joined(separator: [" "])
+        self.init(
+            task: "\(attempt.task)",
+            name: spec.name
+                ?? String(String.UnicodeScalarView(command.prefix(Self.commandLengthMax))),
+            submitter: spec.submitter, chunk: attempt.chunk, member: indices?.first,
+            members: indices?.count, node: nodeName ?? "\(attempt.node)", nodeID: "\(attempt.node)",
+            attempt: attempt.number, state: attempt.state.rawValue,
+            start: attempt.start.milliseconds, end: attempt.end?.milliseconds,
+            isEndEstimated: attempt.isEndEstimated ? true : nil)
+    }
+}
+
+/// The reply to `GET /v1/tasks/{id}/members`: an array's members, counted by state in equal cells.
+struct MemberMapView: Encodable {
+    let members: Int
+    /// The positions that the cells cover, from 0; `to` is not one of them.
+    let from: Int
+    let to: Int
+    let cellSize: Int
+    /// The lowest and highest index in each cell.
+    let first: [UInt32]
+    let last: [UInt32]
+    /// For each state that occurs, how many members of each cell are in it.
+    let counts: [String: [Int]]
+
+    enum CodingKeys: String, CodingKey {
+        case members, from, to, first, last, counts
+        case cellSize = "cell_size"
+    }
+
+    init(_ states: MemberStates, positions: Range<Int>, cellsMax: Int) {
+        let (indices, size) = (states.indices, (positions.count + cellsMax - 1) / cellsMax)
+        let starts = stride(from: positions.lowerBound, to: positions.upperBound, by: size)
+        (members, cellSize) = (indices.count, size)
+        (from, to) = (positions.lowerBound, positions.upperBound)
+        first = starts.map { indices[$0] }
+        last = starts.map { indices[min($0 + size, positions.upperBound) - 1] }
+        counts = states.counts(in: positions, cellSize: size).reduce(into: [:]) {
+            $0[$1.key.rawValue] = $1.value
+        }
+    }
+}
+
+/// The reply to `GET /v1/trees/{id}/entries`: part of one folder.
+struct FolderView: Encodable {
+    struct Entry: Encodable {
+        let name: String
+        let path: String
+        let kind: String
+        let sizeBytes: UInt64
+        let modified: String
+        let target: String?
+
+        enum CodingKeys: String, CodingKey {
+            case name, path, kind, modified, target
+            case sizeBytes = "size_bytes"
+        }
+
+        init(_ entry: TreeEntry) {
+            name = String(decoding: entry.path.name, as: UTF8.self)
+            (path, kind, sizeBytes) = (entry.path.description, "\(entry.kind)", entry.sizeBytes)
+            modified = Quantities.text(
+                WallTime(milliseconds: entry.modifiedNanoseconds / 1_000_000))
+            target = entry.kind == .link ? String(decoding: entry.linkTarget, as: UTF8.self) : nil
+        }
+    }
+
+    let entries: [Entry]
+    /// The cursor for the following entries, if there are any.
+    let next: String?
+}
