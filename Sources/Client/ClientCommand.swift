@@ -33,6 +33,7 @@ struct ClientCommand: AsyncParsableCommand {
             WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
             DashboardCommand.self,
             ExecCommand.self, ScheduleCommand.self,
+            HealthCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,
         ])
 
@@ -96,7 +97,8 @@ extension ClientCommand {
         let rest = words.dropFirst(count)
         // `nodes`, `image` and `schedule` have commands of their own, which the option must follow too.
         let isNested =
-            rest.first == "nodes" && ["forget", "evict"].contains(rest.dropFirst().first)
+            rest.first == "nodes"
+            && ["list", "drain", "resume", "forget", "evict"].contains(rest.dropFirst().first)
             || ["image", "schedule"].contains(rest.first)
                 && rest.dropFirst().first?.hasPrefix("-") == false
         let names = isNested ? 2 : 1

@@ -10,6 +10,7 @@ package enum ClusterDecoders {
         ByteDecoder(CancelMessage.self),
         ByteDecoder(ClockMessage.self),
         ByteDecoder(DotPage.self),
+        ByteDecoder(DrainMessage.self, .settled),
         ByteDecoder(ImageCatalog.Row.self),
         ByteDecoder(PauseRegister.self),
         ByteDecoder(PushReach.self),

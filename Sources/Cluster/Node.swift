@@ -86,7 +86,7 @@ package struct Node: Sendable {
         writes = PendingWrites(ackWait: configuration.ackWait)
         queries = TaskQueries(node: id)
         logs = LogService(node: id, copyCount: configuration.logCopies, table, at: now)
-        lifecycle = Lifecycle(configuration: configuration, isBootstrapping: origin.isFounding)
+        lifecycle = Lifecycle(configuration, restored: boot.image, origin: origin, at: now)
         admin = ClusterAdmin(nodeName: configuration.name)
         warnings = OperatorWarnings(node: id, configuration: configuration, isCopy: isCopy)
         clock = NodeClock(boot.wallTime, configuration, at: now)
@@ -112,6 +112,9 @@ package struct Node: Sendable {
         }
         // Claims end in many ways; only here are all of them accounted for.
         if lifecycle.isHandingOver { continueLeaving(at: now, emit: emit) }
+        guard lifecycle.drain.hasWork, !isSuspended else { return }
+        let actions = lifecycle.continueDraining(Drain.Context(of: self, at: now))
+        perform(actions, at: now, emit: emit)
     }
 
     /// When the node next wants `.deadlineReached`, if ever.
@@ -207,7 +210,7 @@ package struct Node: Sendable {
         case .trees(let timer): trees.expired(timer, at: now)
         case .snapshot(let id): trees.snapshots.expired(id, membership, at: now)
         case .lifecycle(let timer): lifecycle.expired(timer, table, lock, membership)
-        case .admin(let timer): admin.expired(timer, membership, lock)
+        case .admin(let timer): admin.expired(timer, membership, lock, at: now)
         }
     }
 
@@ -221,6 +224,7 @@ package struct Node: Sendable {
         case .lock(let ticket): lock(.persisted(ticket), at: now, emit: emit)
         case .images(let ticket): images(.persisted(ticket, isDone: true), at: now, emit: emit)
         case .key(let key): emit(.keepKey(key))
+        case .drain: perform(lifecycle.drain.store.written(failure: nil), at: now, emit: emit)
         case .client(let request, let reply): emit(.reply(request, reply))
         case .membership(let request?): emit(.reply(request, .joined))
         case .membership(nil), nil: break
@@ -238,6 +242,7 @@ package struct Node: Sendable {
         case .lock(let ticket): lock(.persistFailed(ticket), at: now, emit: emit)
         case .images(let ticket): images(.persisted(ticket, isDone: false), at: now, emit: emit)
         case .key(let key): perform(KeyRotation.saveFailed(key, at: now), at: now, emit: emit)
+        case .drain: perform(lifecycle.drain.store.written(failure: reason), at: now, emit: emit)
         case .client(let request, _): emit(.reply(request, .refused(.writeFailed(reason))))
         case .membership(let request):
             membership.stop()
@@ -292,12 +297,13 @@ package struct Node: Sendable {
 
     /// Asks the lock for the tasks whose wait is over.
     private mutating func claimTasks(at now: Instant, emit: (NodeEffect) -> Void) {
-        let mayClaim =
+        let mayAsk =
             lifecycle.phase == .active && lease.allowsClaims && lock.mayAcquire
             && lock.holdsLease(at: now) && !gate.holds.pausesClaims
         guard
             var round = scheduler.beginRound(
-                mayClaim: mayClaim, supervisor, arrays, table, membership, clock.wall, at: now)
+                mayAsk: mayAsk, mayClaim: lifecycle.takesWork, supervisor, arrays, table,
+                membership, clock.wall, at: now)
         else { return }
         while let close = scheduler.advance(&round, arrays, table, membership, at: now) {
             lock(close, at: now, emit: emit)

@@ -48,7 +48,9 @@ package enum APIPaths {
     package static let keyRotation = "/v1/key/rotate"
     /// Whether the process works.
     package static let health = "/healthz"
-    /// Whether the node belongs to a cluster and takes requests.
+    /// Whether work can start in the cluster, and what is wrong with it.
+    package static let clusterHealth = "/v1/health"
+    /// Whether the node belongs to a cluster, takes requests, and sees a quorum of the lock.
     package static let readiness = "/readyz"
     /// Counters in the text format of Prometheus.
     package static let metrics = "/metrics"

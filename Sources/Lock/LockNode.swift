@@ -120,6 +120,8 @@ package struct LockNode: Sendable {
             advanceRecovery(at: now, emit: emit)
         case .yieldLeadership:
             transferLeadership(at: now, emit: emit)
+        case .passLeadership(let candidates):
+            transferLeadership(among: candidates, at: now, emit: emit)
         case .halt:
             client.halt()
         case .deadlineReached:

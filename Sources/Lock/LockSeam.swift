@@ -43,6 +43,8 @@ package enum LockEvent: Sendable {
     case recover(LockRecovery)
     /// The daemon is about to stop for a while: if this node leads, let another voter lead.
     case yieldLeadership
+    /// The node is being drained: if it leads, let one of these voters lead.
+    case passLeadership(to: [NodeID])
     /// Let the lease lapse, open no other session, and be silent as a voter: another machine has
     /// the same identity.
     case halt

@@ -32,6 +32,9 @@ import Testing
         case .canceled: _ = rig.ask(.cancel(EndCauseTests.task))
         case .timedOut: rig.run(for: .seconds(3))
         case .handedBack: _ = rig.ask(.leave)
+        case .drained, .withdrawn:
+            _ = rig.ask(.drain(rig.node.id, .start(deadline: .zero, isForced: true)))
+            _ = rig.ask(.drain(rig.node.id, .resume))
         case .forfeited:
             let lease = rig.now + .seconds(5)
             rig.lockSays(.sessionOpened(SessionID(77), kept: [], leaseUntil: lease))
@@ -62,6 +65,8 @@ import Testing
         Row(cause: .handedBack, exit: 143, state: nil),
         Row(cause: .handedBack, exit: 0, state: nil),
         Row(cause: .handedBack, restart: .never, exit: 143, state: .lost),
+        Row(cause: .drained, exit: 0, state: nil),
+        Row(cause: .drained, restart: .never, exit: 143, state: .lost),
         Row(cause: .forfeited, exit: 137, state: nil),
     ])
     func `an end that a daemon did not live to see is not the program's own`(row: Row) throws {
@@ -107,6 +112,18 @@ import Testing
             rig.step(.container(id, .created))
         }
         #expect(rig.wasTold(id, .kill))
+        try rig.restart(finding: [rig.found(id, .exited(ExitStatus(code: 137)))])
+        expectAnotherAttempt(&rig)
+    }
+
+    @Test func `a task that may run once keeps its attempt if a drain comes before its start`()
+        throws
+    {
+        var rig = try NodeRig()
+        let made = rig.submit(spec(.never), id: EndCauseTests.task)
+        let id = try #require(made)
+        provoke(.withdrawn, in: &rig)
+        rig.step(.container(id, .created))
         try rig.restart(finding: [rig.found(id, .exited(ExitStatus(code: 137)))])
         expectAnotherAttempt(&rig)
     }

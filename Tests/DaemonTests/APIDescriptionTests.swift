@@ -50,6 +50,7 @@ import Testing
             labels: [])
         (node.evicted, node.evictedBy, node.resources) = ("t", "n", [:])
         (node.reserved, node.used) = (AmountView(.zero), AmountView(.zero))
+        node.drain = DrainView(state: "drained")
         #expect(try keys(node) == schema("Node"))
         #expect(try keys(EvictRequest(cascade: true)) == schema("Evict"))
         #expect(try keys(EvictionView(evicted: [])) == schema("Evicted"))
@@ -120,7 +121,17 @@ import Testing
             of: TaskSpec(command: []), submitted: WallTime(milliseconds: 0))
         (schedule.submitter, schedule.nextRun, schedule.waitsFor) = ("u", "t", "w")
         (schedule.lastRun, schedule.spec) = (run, add.spec)
+        var drain = DrainStatusView(node: "n", state: "draining")
+        (drain.reason, drain.since, drain.deadline) = ("r", "t", "t")
+        (drain.secondsLeft, drain.waitingFor) = (1, "tasks")
         let samples: [String: any Encodable] = [
+            "DrainRequest": DrainRequest(deadlineSeconds: 1, force: true, reason: "r"),
+            "Drain": DrainView(state: "s", reason: "r", since: "t", deadline: "t"),
+            "DrainStatus": drain,
+            "Health": HealthView(
+                healthy: true, canStartWork: true, summary: "s", tolerance: "t", node: "n"),
+            "HealthFinding": HealthFindingView(
+                isFailure: true, code: "c", message: "m", remedy: "r", nodes: []),
             "AddSchedule": add, "Schedule": schedule, "ScheduleRun": run,
             "ScheduleAdded": AddScheduleReply(schedule: schedule, copies: 1, notice: "n"),
             "ArraySpec": ArrayView(

@@ -164,7 +164,7 @@ package struct Checker: Sendable {
         switch cause {
         case nil: exitCodes[id.task, default: []].insert(exit.code)
         case .timedOut: timedOutCodes[id.task, default: []].insert(exit.code)
-        case .canceled, .handedBack, .forfeited: break
+        case .canceled, .handedBack, .drained, .withdrawn, .forfeited: break
         }
         completions[id.task, default: 0] += 1
     }

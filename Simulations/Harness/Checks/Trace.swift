@@ -198,6 +198,7 @@ package struct Trace {
         case .treeHolders(let holders): UInt64(holders.count) << 8 | 96
         case .snapshot: 97
         case .canceled(let tasks): UInt64(tasks.count) << 8 | 98
+        case .drain(let report): UInt64(report.step?.rawValue ?? 0) << 8 | 99
         case .refused: 45
         }
     }

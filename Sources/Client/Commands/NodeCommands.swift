@@ -6,8 +6,11 @@ import NIOHTTP1
 /// `client nodes`: the membership view, and what a person can say about a member.
 struct NodesCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "nodes", abstract: "List, forget or evict nodes.",
-        subcommands: [NodesListCommand.self, ForgetCommand.self, EvictCommand.self],
+        commandName: "nodes", abstract: "List, drain, resume, forget or evict nodes.",
+        subcommands: [
+            NodesListCommand.self, NodesDrainCommand.self, NodesResumeCommand.self,
+            ForgetCommand.self, EvictCommand.self,
+        ],
         defaultSubcommand: NodesListCommand.self)
 }
 
@@ -20,6 +23,9 @@ struct NodesListCommand: AsyncParsableCommand {
             cluster lock (leader or voter). LOAD is the largest reserved share of its CPU, memory \
             or a countable resource. If any node has GPUs or other countable resources, RESOURCES \
             shows them as NAME=USED/TOTAL.
+
+            STATE is 'draining' or 'drained' for a live node that is out of service, and for \
+            example 'dead,drained' while it is down. REASON is the note given to 'client nodes drain'.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -42,13 +48,14 @@ struct NodesListCommand: AsyncParsableCommand {
 
     static func table(_ nodes: [NodeView], isWide: Bool) -> Table {
         let hasResources = nodes.contains { $0.resources?.isEmpty == false }
+        let hasReasons = nodes.contains { $0.drain?.reason != nil }
         var table = Table(
             header: ["NAME", "STATE", "ADDRESS", "LOCK", "TASKS", "LOAD", "CPUS", "MEMORY"]
                 + (isWide ? ["ELIGIBLE", "INCARNATION", "VERSION", "LABELS", "ID", "EVICTED"] : [])
-                + (hasResources ? ["RESOURCES"] : []))
+                + (hasResources ? ["RESOURCES"] : []) + (hasReasons ? ["REASON"] : []))
         for node in nodes {
             var row = [
-                node.name, node.state, node.address,
+                node.name, state(of: node), node.address,
                 node.leader ? "leader" : node.voter ? "voter" : "-", "\(node.running)",
                 String(format: "%.0f %%", node.load * 100), plain(node.cpus), size(node.memory),
             ]
@@ -62,9 +69,15 @@ struct NodesListCommand: AsyncParsableCommand {
                 ]
             }
             if hasResources { row.append(text(node.resources ?? [:])) }
+            if hasReasons { row.append(node.drain?.reason ?? "-") }
             table.rows.append(row)
         }
         return table
+    }
+
+    private static func state(of node: NodeView) -> String {
+        guard let drain = node.drain else { return node.state }
+        return node.state == "alive" ? drain.state : "\(node.state),\(drain.state)"
     }
 
     private static func text(_ resources: [String: ResourceView]) -> String {
@@ -129,7 +142,7 @@ struct EvictCommand: AsyncParsableCommand {
 
 extension NodesCommand {
     /// The path of what is to be done with a node.
-    fileprivate static func path(of node: String, _ verb: String) throws -> String {
+    static func path(of node: String, _ verb: String) throws -> String {
         guard let escaped = node.addingPercentEncoding(withAllowedCharacters: .alphanumerics),
             !escaped.isEmpty
         else { throw InvalidInput("nodes \(verb): specify a node name or ID") }

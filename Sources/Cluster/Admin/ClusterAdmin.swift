@@ -2,8 +2,8 @@ import Gossip
 import Lock
 import Model
 
-/// Carries out operators' requests to change the cluster: join, tokens, evict, rotate, forget and
-/// recover.
+/// Carries out operators' requests to change the cluster: join, tokens, evict, rotate, forget, recover
+/// and drain.
 ///
 /// Each operation has a state machine of its own. This type gives each one its requests, and the
 /// answers of membership and lock.
@@ -18,6 +18,8 @@ struct ClusterAdmin: Sendable {
         case rotationUnanswered(RequestID)
         /// The disk refused the rows of the new key, and is to be asked again.
         case keySaveDue(PublicKey)
+        /// A member has not answered the drain command with this number yet.
+        case drainUnanswered(UInt64)
     }
 
     /// How long a client waits for an eviction or a key rotation; an election may come first.
@@ -28,6 +30,7 @@ struct ClusterAdmin: Sendable {
     private var rotation: KeyRotation
     private var forgetting = ForgetOperation()
     private var recovery = RecoverOperation()
+    var drains = DrainRelay()
 
     init(nodeName: String) {
         eviction = EvictOperation(nodeName: nodeName)
@@ -89,12 +92,15 @@ struct ClusterAdmin: Sendable {
     }
 
     /// Acts on a deadline, if it still matters.
-    mutating func expired(_ timer: Timer, _ membership: Membership, _ lock: LockNode) -> [Action] {
+    mutating func expired(
+        _ timer: Timer, _ membership: Membership, _ lock: LockNode, at now: Instant
+    ) -> [Action] {
         switch timer {
         case .forgetUnanswered(let node): forgetting.timedOut(node)
         case .evictionUnanswered(let request): eviction.timedOut(request, membership, lock)
         case .rotationUnanswered(let request): rotation.timedOut(request, membership, lock)
         case .keySaveDue(let key): [KeyRotation.save(key, membership)]
+        case .drainUnanswered(let number): drains.send(number, membership, at: now)
         }
     }
 }

@@ -178,7 +178,7 @@ extension NodeRequest {
     /// Whether an evicted node still serves it: shutting down needs no cluster.
     var isServedAfterEviction: Bool {
         switch self {
-        case .drain, .readLog, .readChunkLog: true
+        case .shutDown, .readLog, .readChunkLog: true
         default: false
         }
     }

@@ -2,7 +2,9 @@ import Gossip
 import Lock
 import Model
 
-/// The node's own course: starting, active, draining, leaving, or stopped for good.
+/// The node's own course: starting, active, stopping, leaving, or stopped for good.
+///
+/// An operator's `Drain` outlasts the phases: it holds through a restart, and through a failed leave.
 ///
 /// Leaving has five steps: hand back all claims, copy the file trees, wait until peers have every
 /// unfinished task, leave the lock's voters, and tell the members. If a step fails, the node stays.
@@ -11,10 +13,10 @@ struct Lifecycle: Sendable {
     enum Phase: Hashable {
         /// It has not handled its first event yet.
         case starting
-        /// It takes work.
+        /// It serves clients, and takes work unless it is being drained.
         case active
-        /// It takes no more work; running tasks go on.
-        case draining
+        /// The daemon is about to end; running tasks go on.
+        case stopping
         /// It hands everything back, then leaves and answers this request.
         case leaving(RequestID)
         /// It has stopped: another daemon has its identity, or its membership could not be saved.
@@ -23,8 +25,9 @@ struct Lifecycle: Sendable {
         case evicted
     }
 
-    /// A step of leaving that has not finished in time.
+    /// A step of leaving that has not finished in time, or one of draining that is due.
     enum Timer {
+        case drain
         case handover(RequestID)
         case voteTransfer(RequestID)
     }
@@ -36,7 +39,10 @@ struct Lifecycle: Sendable {
     private let name: String
     /// How long a leaving node waits for another to take over its vote.
     private let voteTransferWait: Duration
+    /// When this process started.
+    let started: Instant
     private(set) var phase = Phase.starting
+    var drain: Drain
     /// Whether the node bootstraps a cluster, and has not written its first rows yet.
     private var isBootstrapping: Bool
     /// Whether the handover is done, and the lock was asked to let this node go.
@@ -44,14 +50,19 @@ struct Lifecycle: Sendable {
     /// Whether the lock may hold claims for this leaving node that only a new session releases.
     private var needsFinalSession = false
 
-    init(configuration: NodeConfiguration, isBootstrapping: Bool) {
+    init(
+        _ configuration: NodeConfiguration, restored: DurableImage, origin: NodeOrigin,
+        at now: Instant
+    ) {
         name = configuration.name
         // The successor may itself be replaced once, after twice `replaceAfter`.
         voteTransferWait = max(configuration.lock.replaceAfter * 3, Lifecycle.handoverWait)
-        self.isBootstrapping = isBootstrapping
+        started = now
+        drain = Drain(configuration, restored: restored)
+        isBootstrapping = origin.isFounding
     }
 
-    // MARK: Starting and draining
+    // MARK: Starting, draining and stopping
 
     /// Makes the node active; returns whether it must write the first rows of a new cluster.
     mutating func start() -> Bool {
@@ -60,9 +71,29 @@ struct Lifecycle: Sendable {
         return isBootstrapping
     }
 
-    /// Stops taking work.
-    mutating func drain(for request: RequestID) -> [Action] {
-        if phase == .active { phase = .draining }
+    /// Whether the node may claim tasks.
+    var takesWork: Bool { phase == .active && !drain.store.stopsClaims }
+
+    /// Takes a command about this node's drain; `continueDraining` answers it.
+    mutating func serve(_ command: DrainCommand, for asker: DrainStore.Asker) -> [Action] {
+        let obstacle: String
+        switch phase {
+        case .active: return drain.store.add(command, for: asker)
+        case .starting: obstacle = "is still starting; try again in a second"
+        case .leaving: obstacle = "is leaving the cluster; see 'client nodes'"
+        case .stopping, .halted, .evicted: obstacle = "is stopping; try again when it is back"
+        }
+        return [asker.refuse(Refusal(.unavailable, "node \(name) \(obstacle)"))]
+    }
+
+    /// Takes the next steps of the drain.
+    mutating func continueDraining(_ context: Drain.Context) -> [Action] {
+        drain.step(isActive: phase == .active, context)
+    }
+
+    /// Stops taking work for the rest of this process.
+    mutating func shutDown(for request: RequestID) -> [Action] {
+        if phase == .active { phase = .stopping }
         return [.lock(.yieldLeadership), .reply(request, .accepted)]
     }
 
@@ -71,7 +102,7 @@ struct Lifecycle: Sendable {
     /// Whether the node may open a lock session.
     var mayOpenSession: Bool {
         switch phase {
-        case .active, .draining: true
+        case .active, .stopping: true
         case .leaving: needsFinalSession
         case .starting, .halted, .evicted: false
         }
@@ -113,7 +144,7 @@ struct Lifecycle: Sendable {
         }
         phase = .leaving(request)
         if !hasSession { sessionLost(table) }
-        return [.endAllContainers(because: .handedBack)]
+        return drain.interruptHandover() + [.endAllContainers(because: .handedBack)]
     }
 
     /// Claims and file trees are handed over: the table checks that peers have all unfinished tasks.
@@ -151,7 +182,7 @@ struct Lifecycle: Sendable {
     /// The members were told: the node has left.
     mutating func left() -> [Action] {
         guard case .leaving(let request) = phase else { return [] }
-        phase = .draining
+        phase = .stopping
         return [.reply(request, .accepted)]
     }
 
@@ -160,6 +191,7 @@ struct Lifecycle: Sendable {
         _ timer: Timer, _ table: TableReplica, _ lock: LockNode, _ membership: Membership
     ) -> [Action] {
         switch timer {
+        case .drain: return []
         case .handover(let request):
             guard phase == .leaving(request), !hasHandedOver else { return [] }
             let count = table.unsharedCount
@@ -175,9 +207,10 @@ struct Lifecycle: Sendable {
     }
 
     /// Makes the node active again.
-    mutating func abortLeave() {
+    mutating func abortLeave() -> [Action] {
         phase = .active
         needsFinalSession = false
+        return [.cancelHandover]
     }
 
     private static func onlyCopies(_ count: Int) -> Refusal {

@@ -17,6 +17,8 @@ struct TreeService: Sendable {
         case hint(BlobDigest, holder: NodeID)
         /// Keep the outputs of a task or array from being evicted, or stop doing so.
         case pinOutputs(of: TaskID, Bool)
+        /// Put every tree on another node, and if possible on none of these; see `startHandover`.
+        case handOver(avoiding: [NodeID])
         case findSources(BlobDigest, excluding: [NodeID])
         case check([BlobDigest])
         case found(TreeSearches.Findings)
@@ -47,10 +49,12 @@ struct TreeService: Sendable {
     var snapshots: Snapshots
     /// The reachable peers that have `FeatureLevel.files`.
     private var peers: [NodeID] = []
+    /// The peers whose copies do not count during a handover.
+    private var avoided: [NodeID] = []
     private var hints: [(tree: BlobDigest, holder: NodeID)] = []
     private var counter: QueryCounter
     /// Whether the store has said which trees it has; until then peers get no answer.
-    private var hasInventory = false
+    private(set) var hasInventory = false
 
     init(
         node: NodeID, _ configuration: NodeConfiguration, _ table: TableReplica,
@@ -83,9 +87,12 @@ struct TreeService: Sendable {
             return []
         case .pinOutputs(let task, let isNeeded):
             return index.pinOutputs(of: task, isNeeded).flatMap { watch($0, at: now) }
+        case .handOver(let nodes):
+            avoided = peers.allSatisfy(nodes.contains) ? [] : nodes
+            return startHandover(at: now)
         case .findSources(let tree, let tried):
             return search([tree], for: .fetch, excluding: tried, at: now)
-        case .check(let trees): return search(trees, for: .repair, at: now)
+        case .check(let trees): return search(trees, for: .repair, excluding: avoided, at: now)
         case .found(let findings): return found(findings, at: now)
         case .copied(let tree, let owner, let holders):
             return copied(tree, for: owner, holders: holders, at: now)
@@ -115,13 +122,24 @@ struct TreeService: Sendable {
     /// A peer's task table is equal to this node's.
     mutating func tableAgreed() { stored.tableAgreed() }
 
-    /// The node is leaving; `repair.isHandoverOver` says when it may go on.
+    /// The node is leaving or draining; `repair.isHandoverOver` says when it may go on.
     mutating func startHandover(at now: Instant) -> [Action] {
         repair.startHandover(hasTrees: stored.count > 0, at: now)
     }
 
-    /// The node stays after all.
-    mutating func cancelHandover() { repair.cancelHandover() }
+    /// The handover is over, or the node stays after all.
+    mutating func cancelHandover() {
+        avoided = []
+        repair.cancelHandover()
+    }
+
+    /// Whether any reachable peer can store trees.
+    var hasPeers: Bool { !peers.isEmpty }
+
+    /// The peers that are asked to take copies.
+    private var keepers: [NodeID] {
+        avoided.isEmpty ? peers : peers.filter { !avoided.contains($0) }
+    }
 
     /// What the table needs those stored trees for that no other node is known to have.
     var unshared: [TreeIndex.Use] {
@@ -132,7 +150,7 @@ struct TreeService: Sendable {
     mutating func expired(_ timer: Timer, at now: Instant) -> [Action] {
         switch timer {
         case .search(let id): return searches.expired(id, peers: peers, at: now)
-        case .copy(let id): return copies.poll(id, peers: peers, at: now)
+        case .copy(let id): return copies.poll(id, peers: keepers, at: now)
         case .repair:
             let targets = mutation.isOn(.skipsRepair) ? [] : peers
             return repair.expired(stored, index, peers: targets, at: now)
@@ -213,7 +231,8 @@ struct TreeService: Sendable {
             stored.promise(request.tree, at: now)
             return [.send(blobs: .kept(id, .stored, receivedBytes: 0), to: peer)]
         case .kept(let id, let state, let bytes):
-            return copies.answered(id, by: peer, state, receivedBytes: bytes, peers: peers, at: now)
+            return copies.answered(
+                id, by: peer, state, receivedBytes: bytes, peers: keepers, at: now)
         default: return []
         }
     }
@@ -268,7 +287,7 @@ struct TreeService: Sendable {
         let request = BlobMessage.KeepRequest(
             tree: tree, diskBytes: stored[tree]?.diskBytes ?? 0, isUrgent: isUrgent)
         return copies.start(
-            counter.next(), for: owner, request, wanted: count - 1, peers: peers, at: now)
+            counter.next(), for: owner, request, wanted: count - 1, peers: keepers, at: now)
     }
 
     private mutating func copied(

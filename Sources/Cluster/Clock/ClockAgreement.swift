@@ -116,6 +116,12 @@ struct ClockAgreement: Sendable {
         return Self.describe(lastVerdict).map { "node \(name) starts no timed task: \($0)" }
     }
 
+    /// The polled peers whose clocks are off, while most clocks agree with this node's.
+    func skewedPeers(own: WallTime, at now: Instant) -> [NodeID] {
+        guard nextStep != nil, reached(own: own, at: now) != nil else { return [] }
+        return readings.peers(contradicting: own, at: now)
+    }
+
     // MARK: Rules
 
     private func verdict(on own: WallTime, at now: Instant) -> ClockReadings.Verdict {

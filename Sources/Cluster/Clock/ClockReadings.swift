@@ -59,6 +59,15 @@ struct ClockReadings: Sendable {
         return .differs(by: leads.sorted()[leads.count / 2], peerCount: leads.count)
     }
 
+    /// The peers whose fresh readings contradict this node's clock.
+    func peers(contradicting own: WallTime, at now: Instant) -> [NodeID] {
+        readings.filter {
+            let lead = $0.clock.time(at: now) - own
+            return now - $0.taken <= ClockReadings.lifetime
+                && max(lead, .zero - lead) > ClockReadings.tolerance
+        }.map(\.peer)
+    }
+
     /// Whether all other members are unreachable.
     ///
     /// The only voter of two nodes then still runs tasks. It keeps its last reading for as long as

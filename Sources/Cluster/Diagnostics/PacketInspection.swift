@@ -19,6 +19,8 @@ package enum PacketInspection {
         case .cancel(let bytes): return "bulk cancel, \(bytes.count) bytes"
         case .clock(let bytes): return "clock, \(bytes.count) bytes"
         case .nodeUse(let bytes): return "node use, \(bytes.count) bytes"
+        case .drain(let bytes):
+            return (try? DrainMessage(decoding: bytes)).map { "drain \($0)" } ?? "unreadable"
         case .logQuery(let query): return "log query of \(query.container)"
         case .logAnswer(let read, _): return "log answer \(read.value)"
         case .logCopy(let id, let chunk):

@@ -23,7 +23,9 @@ enum StatusReport {
                 runningCount: usage.count, capacity: member.metadata.capacity,
                 reserved: usage.resources, incarnation: member.incarnation,
                 version: member.metadata.version, labels: member.metadata.labels,
-                eviction: membership.evictionStatus(of: member.id))
+                eviction: membership.evictionStatus(of: member.id),
+                drain: member.state == .left || member.state == .evicted
+                    ? nil : member.metadata.drain)
         }
     }
 

@@ -65,6 +65,14 @@ struct Allocation: Sendable {
     /// Whether the container must end when the node's lease does.
     var isLeaseBound: Bool { spec.onPartition == .rerun }
 
+    /// Whether the node stops the task so that it starts over elsewhere.
+    ///
+    /// One that a forced drain stops for good keeps its outputs.
+    var isHandedBack: Bool {
+        endCause == .handedBack || endCause == .withdrawn
+            || endCause == .drained && runsAgain(after: .loss)
+    }
+
     /// Adds its parents' outputs to the task's inputs.
     mutating func take(_ outputs: ParentOutputs) {
         claim.spec.files?.imports = outputs.imports

@@ -52,7 +52,7 @@ struct AttemptEndings: Sendable {
         allocation.ended = min(allocation.ended ?? context.wallTime, context.wallTime)
         steps[id] = .storing(allocation, exit)
         // A task that is handed back starts over elsewhere, and must not wait for its files.
-        let files = allocation.endCause == .handedBack ? nil : spec.files
+        let files = allocation.isHandedBack ? nil : spec.files
         let wait = files == nil ? timing.logStoreWait : timing.storeWait
         let needsMark = files != nil || !context.isLeaseHeld
         return (needsMark ? markExit(of: id, table) : []) + [
@@ -85,7 +85,7 @@ struct AttemptEndings: Sendable {
         guard case .storing(let allocation, _) = steps[id] else { return [] }
         var outputs = AttemptOutputs()
         outputs.isLogUnstored = allocation.spec.chunk != nil
-        if allocation.spec.files != nil, allocation.endCause != .handedBack {
+        if allocation.spec.files != nil, !allocation.isHandedBack {
             outputs.failure = AttemptReason.storeTimedOut(after: timing.storeWait)
         }
         let text = "task \(id.task): storing its outputs has timed out; check the disk"
@@ -139,7 +139,8 @@ struct AttemptEndings: Sendable {
             case _ where !outputs.trees.isEmpty: .supervisor(.removeOnceStored(id))
             // If the cause could not be recorded, a restarted daemon would take the container's
             // exit for the program's own, or for a success.
-            case .forfeited, .handedBack, .canceled, .timedOut: .container(id, .remove)
+            case .forfeited, .handedBack, .drained, .withdrawn, .canceled, .timedOut:
+                .container(id, .remove)
             }
         guard !outputs.trees.isEmpty, allocation.endCause != .forfeited else {
             return ending.row + settle(id, ending.settlement) + [removal]

@@ -7,6 +7,7 @@ import Model
 enum AttemptReason {
     static let leaseExpired = "the node's lease expired"
     static let nodeLeft = "its node left the cluster"
+    static let nodeDrained = "its node was drained"
     static let nodeRestarted = "its node restarted"
     static let devicesInUse = "the node's devices are still in use by other containers"
     static let endedBeforeCreation = "stopped before its container was created"

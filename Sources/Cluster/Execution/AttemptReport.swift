@@ -46,6 +46,10 @@ struct AttemptReport {
             neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
         case .handedBack:
             lost(exit: exit, reason: AttemptReason.nodeLeft)
+        case .withdrawn:
+            neverRan(reason: AttemptReason.nodeDrained, backoff: .zero)
+        case .drained:
+            lost(exit: exit, reason: AttemptReason.nodeDrained)
         case .canceled:
             close(.canceled, exit: exit, reason: reason)
         case .timedOut:
@@ -64,9 +68,11 @@ struct AttemptReport {
             forfeited(reason: reason)
         case .handedBack where allocation.phase == .creating:
             neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
+        case .withdrawn:
+            neverRan(reason: AttemptReason.nodeDrained, backoff: .zero)
         case .canceled:
             close(.canceled, exit: nil, reason: reason)
-        case .timedOut, .handedBack, nil:
+        case .timedOut, .handedBack, .drained, nil:
             lost(exit: nil, reason: reason)
         }
     }

@@ -143,6 +143,9 @@ struct ContainerSupervisor: Sendable {
     /// Whether the node holds no claim.
     var isEmpty: Bool { allocations.isEmpty }
 
+    /// Whether any of its programs has not ended.
+    var hasLiveContainers: Bool { allocations.values.contains { $0.phase != .ended } }
+
     /// Whether the node holds this claim.
     func holds(_ id: ContainerID) -> Bool { allocations[id] != nil }
 

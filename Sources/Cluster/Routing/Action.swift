@@ -59,7 +59,11 @@ enum Action {
     case endChunks(of: TaskID)
     /// A container that no session kept has ended; guard and session may have waited for that.
     case unleasedContainerEnded
-    /// The node stays in the cluster after all, and takes work again.
+    /// Carry out a command about this node's drain.
+    indirect case drain(DrainCommand, for: DrainStore.Asker)
+    /// Stop handing over file trees and tasks.
+    case cancelHandover
+    /// The node stays in the cluster after all, and takes work again unless it is being drained.
     case abortLeave
 }
 

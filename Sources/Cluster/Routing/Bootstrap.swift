@@ -25,7 +25,8 @@ extension Membership {
                 key: boot.key, next: boot.nextKey, bootID: boot.bootID,
                 scheme: configuration.signatures,
                 configuration: GossipConfiguration(of: configuration),
-                metadata: configuration.metadata, advertise: configuration.advertise,
+                metadata: configuration.metadata.advertising(DrainStore.drain(in: boot.image)),
+                advertise: configuration.advertise,
                 genesis: genesis, restored: boot.image, seed: seed, wallTime: boot.wallTime,
                 at: now)
         } catch {

@@ -11,6 +11,8 @@ struct DiskTickets: Sendable {
         case images(ImageTicket)
         /// The rows of a rotated key; the driver then stores the key itself.
         case key(PublicKey)
+        /// The row of this node's drain.
+        case drain
         /// A client, which then gets this reply.
         case client(RequestID, NodeReply)
         /// The rows that make the node a member, and the client that asked it to join, if any.

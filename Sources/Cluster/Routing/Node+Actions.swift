@@ -49,10 +49,13 @@ extension Node {
         case .unleasedContainerEnded:
             perform(lease.armGuardIfSafe(supervisor), at: now, emit: emit)
             openSessionIfSafe(at: now, emit: emit)
-        case .abortLeave:
-            lifecycle.abortLeave()
+        case .drain(let command, let asker):
+            perform(lifecycle.serve(command, for: asker), at: now, emit: emit)
+        case .cancelHandover:
             trees.cancelHandover()
             table(.stay, at: now, emit: emit)
+        case .abortLeave:
+            perform(lifecycle.abortLeave(), at: now, emit: emit)
             openSessionIfSafe(at: now, emit: emit)
             scheduler.wake()
         }

@@ -84,7 +84,7 @@ extension Node {
         let run = schedules.use(ofClaimOn: record, count, table, scheduleContext(at: now))
         let failure = run.outcome ?? record.flatMap { arrays.failure(of: $0, at: now) }
         let isUsable =
-            lifecycle.phase == .active && lock.session?.id == session
+            lifecycle.takesWork && lock.session?.id == session
             && gate.mayUseGrant(for: record) && run.isUsable
         let actions = scheduler.granted(
             claim, session, count, record, membership, isUsable: isUsable,

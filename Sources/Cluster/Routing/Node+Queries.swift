@@ -29,8 +29,7 @@ extension Node {
 
     /// The membership view, in order of node IDs.
     package func nodes(at now: Instant) -> [NodeStatus] {
-        StatusReport.members(
-            membership, lock, scheduler.holders, isActive: lifecycle.phase == .active)
+        StatusReport.members(membership, lock, scheduler.holders, isActive: lifecycle.takesWork)
     }
 
     /// Who is at the other end of a stream, by the ID of the key that it has proven.

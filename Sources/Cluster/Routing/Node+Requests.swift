@@ -71,8 +71,9 @@ extension Node {
         case .snapshot(let task, let path):
             try trees.snapshots.take(
                 of: task, path: path, for: id, table, membership, &queryCounter, at: now)
-        case .drain:
-            lifecycle.drain(for: id)
+        case .drain(let node, let command):
+            try admin.drains.start(command, at: node, for: id, membership, &queryCounter, at: now)
+        case .shutDown: lifecycle.shutDown(for: id)
         case .leave:
             try lifecycle.leave(
                 for: id, hasSession: !lease.needsSession && lock.mayAcquire, table, membership)

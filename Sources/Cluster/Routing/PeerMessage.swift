@@ -43,6 +43,8 @@ enum PeerMessage {
     case cancel(ArraySlice<UInt8>)
     /// A `ClockMessage`; only for peers with `FeatureLevel.schedules`.
     case clock(ArraySlice<UInt8>)
+    /// A `DrainMessage`; only for peers with `FeatureLevel.schedules`.
+    case drain(ArraySlice<UInt8>)
 
     /// A question for another node's log.
     struct LogQuery {
@@ -74,6 +76,7 @@ enum PeerMessage {
         case blobs = 41
         case cancel = 42
         case clock = 45
+        case drain = 57
     }
 
     /// The longest wait that a peer may ask for.
@@ -107,6 +110,7 @@ enum PeerMessage {
         case .blobs(let bytes): return PeerMessage.wrap(.blobs, bytes)
         case .cancel(let bytes): return PeerMessage.wrap(.cancel, bytes)
         case .clock(let bytes): return PeerMessage.wrap(.clock, bytes)
+        case .drain(let bytes): return PeerMessage.wrap(.drain, bytes)
         case .logQuery(let query):
             writer.byte(Kind.logQuery.rawValue)
             writer.varint(query.read.value)
@@ -183,6 +187,7 @@ enum PeerMessage {
         case .blobs: self = .blobs(reader.rest())
         case .cancel: self = .cancel(reader.rest())
         case .clock: self = .clock(reader.rest())
+        case .drain: self = .drain(reader.rest())
         case .logQuery:
             let read = LogReadID(try reader.varint())
             let container = try ContainerID(from: &reader)

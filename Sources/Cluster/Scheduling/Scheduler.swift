@@ -28,6 +28,7 @@ struct Scheduler: Sendable {
     /// One pass over the candidates, and the claims that it has gathered.
     struct Round {
         fileprivate var pass: Stealer.Pass
+        fileprivate let mayClaim: Bool
         fileprivate var batch: [AcquireRequest] = []
 
         /// Asks the lock for the gathered claims.
@@ -175,15 +176,16 @@ struct Scheduler: Sendable {
     /// Starts a pass over the candidates; `nil` when there is nothing to ask for.
     ///
     /// If a large task keeps being overtaken and it is this node's turn, room is kept for it.
+    /// Without `mayClaim` the round only closes canceled tasks, which may have no other node to do it.
     mutating func beginRound(
-        mayClaim: Bool, _ supervisor: ContainerSupervisor, _ arrays: TaskArrays,
+        mayAsk: Bool, mayClaim: Bool, _ supervisor: ContainerSupervisor, _ arrays: TaskArrays,
         _ table: TableReplica, _ membership: Membership, _ clock: WallClock, at now: Instant
     ) -> Round? {
         if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
-        guard let pass = stealer.beginPass(mayAsk: mayClaim, shares: holders.shares, at: now) else {
+        guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: holders.shares, at: now) else {
             return nil
         }
-        let overtaken = stealer.passedTasks(in: pass, at: now)
+        let overtaken = mayClaim ? stealer.passedTasks(in: pass, at: now) : []
         if !overtaken.isEmpty {
             let turns = RoomTurns(
                 holders, stuck: supervisor.stuckResources, table, membership, clock)
@@ -193,7 +195,7 @@ struct Scheduler: Sendable {
             }
             if let own { stealer.keepRoom(for: own) }
         }
-        return Round(pass: pass)
+        return Round(pass: pass, mayClaim: mayClaim)
     }
 
     /// Gathers the candidates whose wait is over.
@@ -205,11 +207,15 @@ struct Scheduler: Sendable {
         at now: Instant
     ) -> LockEvent? {
         while round.batch.count < Stealer.batchMax,
-            let choice = stealer.next(of: &round.pass, at: now)
+            let choice = stealer.next(of: &round.pass, onlyCloses: !round.mayClaim, at: now)
         {
             guard let record = arrays.candidate(choice.task, table) else { continue }
             if record.isCancelRequested, !record.state.isTerminal {
                 return closeCanceled(record, membership, at: now)
+            }
+            guard round.mayClaim else {
+                stealer.postpone(record.id, until: now + Scheduler.cancelRetryInterval)
+                continue
             }
             stealer.ask(for: choice)
             round.batch.append(
@@ -294,6 +300,14 @@ struct Scheduler: Sendable {
             return false
         }
         return isExpired(attempt.token, of: attempt.node)
+    }
+
+    /// Whether a task waits for the node of its newest attempt, however long that is away.
+    func waitsForHolder(_ record: TaskRecord) -> Bool {
+        guard record.spec.onPartition == .wait, let attempt = record.latestAttempt else {
+            return false
+        }
+        return attempt.token > forgottenUpTo[attempt.node] ?? .zero
     }
 
     /// How long not to ask for a task that waits for its absent holder; zero for any other task.

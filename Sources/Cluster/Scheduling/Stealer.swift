@@ -184,8 +184,11 @@ package struct Stealer: Sendable {
     /// The next task to ask for; `nil` when there is no other.
     ///
     /// It counts towards its submitter's share for the rest of the pass.
-    package mutating func next(of pass: inout Pass, at now: Instant) -> Choice? {
-        guard let candidate = nextToClose(in: &pass, at: now) ?? nextToRun(in: &pass, at: now)
+    package mutating func next(
+        of pass: inout Pass, onlyCloses: Bool = false, at now: Instant
+    ) -> Choice? {
+        let closing = nextToClose(in: &pass, at: now)
+        guard let candidate = closing ?? (onlyCloses ? nil : nextToRun(in: &pass, at: now))
         else { return nil }
         pass.named.insert(candidate.task)
         return Choice(task: candidate.task, resources: candidate.resources)

@@ -52,4 +52,10 @@ package enum NodeMutation: String, MutationSwitch {
     case trustsOwnClock
     /// Starts a delayed task at once.
     case ignoresStartTime
+    /// Takes work again after a restart, although it was drained.
+    case forgetsDrain
+    /// Stops a task at a drain's deadline although it may not run again.
+    case movesLastAttempts
+    /// Reports that it is drained while it still holds claims.
+    case drainsWithoutWaiting
 }

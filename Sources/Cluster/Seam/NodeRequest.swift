@@ -63,8 +63,11 @@ package enum NodeRequest: Sendable {
     case locateTree(BlobDigest)
     /// Store a running task's files as they are now, on its node; answered by `snapshot`.
     case snapshot(TaskID, path: String?)
-    /// Stop taking work; running tasks go on. Answered by `accepted`.
-    case drain
+    /// Drain a member, resume it, or ask how far it has come; answered by `drain` once the change is
+    /// on that member's disk.
+    indirect case drain(NodeID, DrainCommand)
+    /// The daemon is about to stop: take no more work; running tasks go on. Answered by `accepted`.
+    case shutDown
 }
 
 /// How many disks must hold a task before its submission is acknowledged.
@@ -101,6 +104,8 @@ package enum NodeReply: Sendable {
     case nodeUse([NodeID: Resources], awaitsAnswers: Bool)
     /// Which call it is, and what the node that runs the task says.
     case call(Call, ExecSessionReply)
+    /// How far a member has come with its drain.
+    indirect case drain(DrainReport)
     /// This node now belongs to the cluster.
     case joined
     /// These are shut out.

@@ -44,6 +44,8 @@ package struct NodeStatus: Hashable, Sendable {
     package var labels: [String]
     /// How it was shut out, if it was.
     package var eviction: EvictionStatus?
+    /// Its drain, while an operator has taken it out of service.
+    package var drain: NodeDrain?
 
     /// The largest reserved share of any of its resources, 0 for an idle node.
     package var load: Double { reserved.dominantShare(of: capacity) }

@@ -229,6 +229,8 @@ package struct NodeView: Codable, Hashable, Sendable {
     package var evicted: String?
     /// The name of that member, or else its ID.
     package var evictedBy: String?
+    /// Its drain; absent unless an operator has taken it out of service.
+    package var drain: DrainView?
 
     /// Makes a view.
     package init(

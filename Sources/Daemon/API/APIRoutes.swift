@@ -39,6 +39,7 @@ extension APIServer {
     static let routes: [APIRoute] =
         taskRoutes + arrayRoutes + clusterRoutes + imageRoutes + fileRoutes + operatorRoutes
         + accessRoutes + scheduleRoutes + dashboardRoutes + browsingRoutes
+        + maintenanceRoutes
 
     private static let taskRoutes = [
         APIRoute(.get, APIPaths.tasks, .everyRole) { server, request, _ in
@@ -123,7 +124,10 @@ extension APIServer {
         APIRoute(.get, APIPaths.metrics, .read) { server, _, _ in try await server.metrics() },
         APIRoute(.get, APIPaths.health, .anyone) { _, _, _ in plain("ok\n") },
         APIRoute(.get, APIPaths.readiness, .anyone) { server, _, _ in
-            if let hindrance = try await server.driver.read({ $0.hindrance }) { throw hindrance }
+            let refusal = try await server.driver.read {
+                ClusterHealth.unreadiness(of: $0, at: NodeDriver.now)
+            }
+            if let refusal { throw refusal }
             return plain("ready\n")
         },
         APIRoute(.get, APIPaths.description, .anyone) { _, _, _ in

@@ -18,7 +18,7 @@ extension APIRoute {
         var words = path.split(separator: "/").filter { $0 != "v1" && $0.first != "{" }
         if method == .post {
             let isCollection = APIServer.routes.contains { $0.path == path && $0.method == .get }
-            if isCollection { words.append("create") }
+            if isCollection, path.hasSuffix("s") { words.append("create") }
         } else {
             words.append(method.rawValue.lowercased()[...])
         }

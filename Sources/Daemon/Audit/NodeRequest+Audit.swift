@@ -17,7 +17,12 @@ extension NodeRequest {
         case .signal(_, let number): [("signal", "\(number)")]
         case .openCall(_, .program(let program)):
             [("program", NodeRequest.program(of: program.command)), ("as_user", program.user)]
-        case .forget(let node), .evict(let node, _): [("node", "\(node)")]
+        case .drain(let node, .start(let deadline, let isForced, let reason)):
+            [
+                ("node", "\(node)"), ("deadline_seconds", deadline.map { "\($0.seconds)" }),
+                ("force", isForced ? "true" : nil), ("reason", reason),
+            ]
+        case .forget(let node), .evict(let node, _), .drain(let node, _): [("node", "\(node)")]
         case .nameImage(let name, let digest, _, _):
             [("image", "\(name)"), ("digest", digest?.description)]
         default: []

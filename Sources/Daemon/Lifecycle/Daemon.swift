@@ -326,7 +326,7 @@ enum Daemon {
         _ driver: NodeDriver, _ transport: Transport, _ store: DurableStore,
         _ runner: ContainerRunner?
     ) async {
-        _ = try? await driver.request(.drain)
+        _ = try? await driver.request(.shutDown)
         await driver.stop()
         await transport.close()
         store.flush()

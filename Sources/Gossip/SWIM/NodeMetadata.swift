@@ -17,6 +17,8 @@ package struct NodeMetadata: Hashable, Sendable {
     package var profile: TimingProfile?
     /// What its software can do.
     package var features = FeatureLevel.initial
+    /// Its drain, while an operator has taken it out of service; `isEligible` is false then.
+    package var drain: NodeDrain?
 
     /// The largest encoding, in bytes: it must fit a datagram beside signatures.
     package static let sizeBytesMax = 512
@@ -59,6 +61,7 @@ extension NodeMetadata: WireCodable {
         if let profile { fields.field(6) { $0.string(profile.rawValue) } }
         if features > .initial { fields.field(7) { $0.varint(UInt64(features.value)) } }
         if !capacity.counts.isEmpty { fields.field(8) { capacity.counts.encode(into: &$0) } }
+        if let drain { fields.field(11) { drain.encode(into: &$0) } }
         writer.blob(fields.bytes)
     }
 
@@ -86,6 +89,7 @@ extension NodeMetadata: WireCodable {
                 profile = TimingProfile(rawValue: name)
             case 7: features = FeatureLevel(try content.varint32())
             case 8: capacity.counts = try ResourceCounts(from: &content)
+            case 11: drain = try NodeDrain(from: &content)
             default:
                 return false
             }

@@ -63,8 +63,8 @@ struct VoterManager: Sendable {
     }
 
     /// The live voter that was heard last, which is the best one to take over leadership.
-    func successor(members: MemberDirectory, engine: RaftEngine) -> NodeID? {
-        let others = engine.members.voters.filter { $0 != id && members[$0]?.state == .alive }
+    func successor(among voters: [NodeID], members: MemberDirectory) -> NodeID? {
+        let others = voters.filter { $0 != id && members[$0]?.state == .alive }
         return others.max { left, right in
             let (one, two) = (lastHeard[left] ?? .zero, lastHeard[right] ?? .zero)
             return one == two ? left > right : one < two

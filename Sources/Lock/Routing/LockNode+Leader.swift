@@ -160,8 +160,11 @@ extension LockNode {
     ///
     /// Returns whether this node leads and has a successor.
     @discardableResult
-    mutating func transferLeadership(at now: Instant, emit: (LockEffect) -> Void) -> Bool {
-        let successor = leadership?.voters.successor(members: members, engine: log.engine)
+    mutating func transferLeadership(
+        among candidates: [NodeID]? = nil, at now: Instant, emit: (LockEffect) -> Void
+    ) -> Bool {
+        let voters = log.engine.members.voters.filter { candidates?.contains($0) ?? true }
+        let successor = leadership?.voters.successor(among: voters, members: members)
         guard isLeader, let successor else { return false }
         raft(.transferLeadership(successor), at: now, emit: emit)
         return true

@@ -32,6 +32,7 @@ package enum ModelDecoders {
         ByteDecoder(LogStart.self),
         ByteDecoder(MachineID.self),
         ByteDecoder(MemberIndices.self),
+        ByteDecoder(NodeDrain.self, .settled),
         ByteDecoder(NodeID.self),
         ByteDecoder(PeerAddress.self),
         ByteDecoder(ResourceCounts.self),

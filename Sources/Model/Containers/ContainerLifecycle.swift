@@ -33,6 +33,10 @@ package enum EndCause: String, Hashable, Sendable {
     case timedOut
     /// The node leaves the cluster: the task goes back into the queue.
     case handedBack
+    /// The node is being drained: the task goes back into the queue.
+    case drained
+    /// The node is being drained, and the program was never started: this is no attempt.
+    case withdrawn
     /// The lease ended, or the claim turned out to be another's: it is not ours any more.
     case forfeited
 }

@@ -1,0 +1,110 @@
+import ControlAPI
+import NIOHTTP1
+
+/// Follows a drain until it is complete, and reports each change on standard error.
+struct DrainWatcher {
+    private static let pollInterval: Duration = .milliseconds(250)
+    /// How long either node may be away, as for a restart, before the client gives up.
+    private static let absenceMax: Duration = .seconds(60)
+    /// How many task IDs a message names.
+    private static let idsMax = 5
+
+    private let connection: Connection
+    private let path: String
+
+    init(_ connection: Connection, _ path: String) {
+        self.connection = connection
+        self.path = path
+    }
+
+    /// Returns the status once the node is drained.
+    func wait(from first: DrainStatusView) async throws -> DrainStatusView {
+        let name = first.node
+        let interruption = Interruption()
+        interruption.begin()
+        let goesOn =
+            "the drain goes on: wait for it with 'client nodes drain \(name)', or undo it with "
+            + "'client nodes resume \(name)'"
+        var status = first
+        var shown: Set<String> = []
+        var lastAnswer = ContinuousClock.now
+        while status.state == "draining" {
+            let lines = DrainWatcher.progress(status)
+            for line in lines where !shown.contains(line.topic) { Output.error(line.text) }
+            shown = Set(lines.map(\.topic))
+            do {
+                guard let next = try await poll(until: interruption) else {
+                    let code = 128 + (interruption.signal ?? 0)
+                    throw ClientFailure("interrupted; \(goesOn)", code: code)
+                }
+                (status, lastAnswer) = (next, .now)
+            } catch let error where Connection.isAway(error) {
+                guard .now - lastAnswer > DrainWatcher.absenceMax else { continue }
+                let cause = (error as? Unreachable)?.message ?? (error as? ServerError)?.message
+                throw ClientFailure("\(cause ?? "\(error)"); \(goesOn)")
+            }
+        }
+        guard status.state == "drained" else {
+            throw ClientFailure("node \(name) was resumed before it was drained")
+        }
+        return status
+    }
+
+    /// Asks again after a pause; `nil` if a signal comes first.
+    private func poll(until interruption: Interruption) async throws -> DrainStatusView? {
+        try await withThrowingTaskGroup(of: DrainStatusView?.self) { [connection, path] group in
+            group.addTask {
+                try await Task.sleep(for: DrainWatcher.pollInterval)
+                return try await connection.ask(.GET, path, as: DrainStatusView.self)
+            }
+            group.addTask {
+                while interruption.signal == nil { try await Task.sleep(for: .milliseconds(50)) }
+                return nil
+            }
+            defer { group.cancelAll() }
+            return try await group.next() ?? nil
+        }
+    }
+
+    /// What to say about a draining node; a line is repeated only when its topic changes.
+    static func progress(_ status: DrainStatusView) -> [(topic: String, text: String)] {
+        let prefix = "draining \(status.node): "
+        guard status.waitingFor == "tasks" else {
+            let text =
+                switch status.waitingFor {
+                case "results": "storing and confirming the results of its tasks"
+                case "quorum": "waiting for a lease from the lock; see 'client health'"
+                case "files": "copying task files to other nodes"
+                case "task_table": "waiting until other nodes have all unfinished tasks"
+                case "leadership": "handing over the lock's leadership"
+                default: "finishing"
+                }
+            return [(text, prefix + text)]
+        }
+        let isOver = status.secondsLeft == 0
+        let stopping = status.running - status.unmovable.count
+        let tasks = count(status.running)
+        var lines: [(topic: String, text: String)] = []
+        if !isOver {
+            let plan =
+                status.secondsLeft.map {
+                    "deadline in \(DurationText.rough(.seconds($0.rounded(.up))))"
+                }
+                ?? "no deadline; set one with --deadline"
+            lines.append(
+                ("\(tasks) \(status.deadline ?? "")", prefix + "waiting for \(tasks) (\(plan))"))
+        } else if stopping > 0 {
+            let text = "the deadline has passed; stopping \(count(stopping))"
+            lines.append((text, prefix + text))
+        }
+        guard status.secondsLeft != nil, !status.unmovable.isEmpty else { return lines }
+        let ids = status.unmovable.prefix(idsMax).joined(separator: " ")
+        let text =
+            "\(count(status.unmovable.count)) may not run again, and will not be moved: \(ids)"
+            + "\(status.unmovable.count > idsMax ? " ..." : ""); wait, use 'client cancel', or "
+            + "repeat this command with --force"
+        return lines + [(text, prefix + text)]
+    }
+
+    private static func count(_ tasks: Int) -> String { "\(tasks) task\(tasks == 1 ? "" : "s")" }
+}

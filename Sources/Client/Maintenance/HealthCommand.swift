@@ -1,0 +1,70 @@
+import ArgumentParser
+import ControlAPI
+import NIOHTTP1
+
+/// `client health`: whether work can start, and what to do if anything is wrong.
+struct HealthCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "health", abstract: "Check that work can start, and how many nodes may fail.",
+        discussion: """
+            Shows the cluster as the connected node sees it, with a remedy for each problem. Exits \
+            with 1 if there is a problem: no quorum, no node that accepts tasks, a dead node, \
+            clocks that disagree, or a daemon that can't be reached. Lease, disk and file store \
+            are checked on the connected node only.
+
+            Notes do not change the exit code: drained nodes, also while they are down, suspect \
+            nodes, mixed versions, and fewer than three nodes.
+            """)
+
+    /// How the report is shown.
+    enum Format: String, ExpressibleByArgument, CaseIterable {
+        case text
+        case json
+    }
+
+    @OptionGroup var common: CommonOptions
+    @Option(
+        name: [.customShort("o"), .long], help: ArgumentHelp("Output format.", valueName: "format"))
+    var output: Format = .text
+
+    func run() async throws {
+        let health = try await reporting {
+            let connection = try Connection(common.node)
+            do {
+                return try await connection.askNewRoute(for: "report the cluster's health") {
+                    try await connection.ask(.GET, APIPaths.clusterHealth, as: HealthView.self)
+                }
+            } catch let error as Unreachable {
+                return HealthCommand.report(of: error)
+            }
+        }
+        switch output {
+        case .json: Output.line(try json(health))
+        case .text: for line in HealthCommand.lines(of: health) { Output.line(line) }
+        }
+        guard health.healthy else { throw ExitCode(1) }
+    }
+
+    static func lines(of health: HealthView) -> [String] {
+        ["\(health.healthy ? "healthy" : "unhealthy"): \(health.summary)", health.tolerance]
+            .filter { !$0.isEmpty }
+            + health.findings.flatMap { finding in
+                ["\(finding.severity == "note" ? "note" : "problem"): \(finding.message)"]
+                    + (finding.remedy.map { ["  -> \($0)"] } ?? [])
+            }
+    }
+
+    /// A monitor that reads the output gets a report in the usual form, also without a daemon.
+    private static func report(of error: Unreachable) -> HealthView {
+        var health = HealthView(
+            healthy: false, canStartWork: false, summary: "The cluster's state is unknown.",
+            tolerance: "", node: error.node)
+        health.findings = [
+            HealthFindingView(
+                isFailure: true, code: "unreachable",
+                message: "can't reach the node at \(error.node) (\(error.cause))",
+                remedy: error.remedy, nodes: [])
+        ]
+        return health
+    }
+}

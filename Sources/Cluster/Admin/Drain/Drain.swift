@@ -1,0 +1,239 @@
+import Gossip
+import Lock
+import Model
+
+/// Empties this node for maintenance, while it stays a member.
+///
+/// The node claims nothing, and gives up the lock's leadership. Running tasks finish, or are moved at
+/// the deadline. Then it hands over like a leaving node: the lock confirms its results, and peers
+/// confirm that they have its files and its unfinished tasks. Only then is it drained.
+struct Drain: Sendable {
+    /// The parts of the node that a drain reads.
+    struct Context {
+        let supervisor: ContainerSupervisor
+        let lock: LockNode
+        let table: TableReplica
+        let trees: TreeService
+        let membership: Membership
+        /// Whether the node has a lease under a session of this process.
+        let hasSession: Bool
+        /// Whether the lock has yet to answer a claim.
+        let isClaiming: Bool
+        let wall: WallTime
+        let now: Instant
+    }
+
+    private enum Handover: Equatable {
+        /// It starts when the node holds no claim, and not before this time.
+        case waiting(until: Instant)
+        case files
+        case taskTable
+        case over
+    }
+
+    /// The pause before files that found no taker are offered again.
+    private static let copyRetryInterval: Duration = .seconds(2)
+    /// The time between the first attempts to give up leadership; later ones are rare, since each
+    /// holds up the lock.
+    private static let transferInterval: Duration = .seconds(2)
+    private static let lateTransferInterval: Duration = .seconds(60)
+    /// How many attempts the drain waits for; a restart then costs one election.
+    private static let transfersMax = 5
+
+    private let metadata: NodeMetadata
+    private let mutation: NodeMutation?
+    var store: DrainStore
+    /// The drain that the fields below are about.
+    private var current: NodeDrain?
+    private var deadline: Instant?
+    /// Whether the tasks that ran at the deadline were told to stop.
+    private var hasMoved = false
+    private var handover = Handover.waiting(until: .zero)
+    private var copyRounds = 0
+    private var uncopiedCount = 0
+    private var transferCount = 0
+    private var nextTransfer = Instant.zero
+
+    init(_ configuration: NodeConfiguration, restored: DurableImage) {
+        metadata = configuration.metadata
+        mutation = configuration.mutation
+        store = DrainStore(configuration, restored: restored)
+    }
+
+    /// Whether `step` may have anything to do.
+    var hasWork: Bool { current != nil || store.saved != nil || !store.isIdle }
+
+    /// Takes the next steps; call it after every event. A node that is not active only answers.
+    mutating func step(isActive: Bool, _ context: Context) -> [Action] {
+        var actions = store.applyNext(wall: context.wall)
+        if isActive {
+            if store.saved != current { actions += follow(context) }
+            if current != nil { actions += passLeadership(context) }
+            if current?.isComplete == false { actions += moveTasks(context) + handOver(context) }
+        }
+        let askers = store.takeDone()
+        guard !askers.isEmpty else { return actions }
+        let report = report(context)
+        return actions + askers.map { $0.answer(report) }
+    }
+
+    /// Stops the handover, which starts over if the drain goes on.
+    mutating func interruptHandover() -> [Action] {
+        defer { handover = .waiting(until: .zero) }
+        return handover == .files || handover == .taskTable ? [.cancelHandover] : []
+    }
+
+    // MARK: Steps
+
+    /// Acts on the drain that is on disk: one that is new, changed or gone.
+    private mutating func follow(_ context: Context) -> [Action] {
+        current = store.saved
+        var actions: [Action] = [.gossip(.updateMetadata(metadata.advertising(current)))]
+        hasMoved = false
+        deadline = current?.deadline.map {
+            context.now + min(max($0 - context.wall, .zero), DrainCommand.deadlineMax)
+        }
+        guard let current else {
+            (copyRounds, uncopiedCount) = (0, 0)
+            return actions + interruptHandover() + [.notice(.info, "this node accepts tasks again")]
+        }
+        if let deadline { actions.append(.timer(.lifecycle(.drain), due: deadline)) }
+        // These have not run, so another node can take them at no cost.
+        let unstarted = context.supervisor.claims { $0.phase == .creating }
+        let text = "this node is \(current.stateName), and accepts no tasks until it is resumed"
+        return actions + [.notice(.info, text)]
+            + unstarted.map { .supervisor(.end($0, because: .withdrawn)) }
+    }
+
+    private mutating func moveTasks(_ context: Context) -> [Action] {
+        guard !hasMoved, let deadline, deadline <= context.now else { return [] }
+        hasMoved = true
+        let moved = context.supervisor.claims { $0.mayBeRunning && !isUnmovable($0) }
+        guard !moved.isEmpty else { return [] }
+        let text = "the drain's deadline has passed: stopping \(counted(moved.count, "task"))"
+        return [.notice(.info, text)] + moved.map { .supervisor(.end($0, because: .drained)) }
+    }
+
+    private mutating func handOver(_ context: Context) -> [Action] {
+        let before = handover
+        var actions: [Action] = []
+        switch handover {
+        case .waiting(let start):
+            guard start <= context.now, claimsStep(context) == nil,
+                context.trees.hasInventory || !context.trees.hasPeers
+            else { return [] }
+            handover = .files
+            // A whole rack may be about to go down. If no other node takes a copy, such ones will do.
+            let draining = context.membership.members.filter { $0.metadata.drain != nil }
+            actions = [.trees(.handOver(avoiding: copyRounds == 0 ? draining.map(\.id) : []))]
+        case .files:
+            guard context.trees.repair.isHandoverOver else { return [] }
+            actions = finishCopies(context)
+        case .taskTable:
+            guard context.table.unsharedCount == 0 || context.table.peers.isEmpty else { return [] }
+            handover = .over
+            actions = [.cancelHandover]
+        case .over:
+            guard claimsStep(context) == nil, !mustPassLeadership(context), !store.isWriting
+            else { return [] }
+            return store.markComplete() + follow(context)
+        }
+        // The next step may be due already.
+        return handover == before
+            ? actions : actions + [.timer(.lifecycle(.drain), due: context.now + .milliseconds(1))]
+    }
+
+    /// Files that unfinished tasks need hold the drain up for as long as there is a node to take them.
+    private mutating func finishCopies(_ context: Context) -> [Action] {
+        let unshared = context.membership.isLastMember ? [] : context.trees.unshared
+        uncopiedCount = unshared.count
+        copyRounds += 1
+        let triesAgain = copyRounds == 1 ? !unshared.isEmpty : unshared.contains(where: \.isPinned)
+        guard triesAgain, context.trees.hasPeers else {
+            handover = .taskTable
+            return [.table(.handOver)]
+        }
+        let due = context.now + Drain.copyRetryInterval
+        handover = .waiting(until: due)
+        return [.cancelHandover, .timer(.lifecycle(.drain), due: due)]
+    }
+
+    private mutating func passLeadership(_ context: Context) -> [Action] {
+        guard context.lock.isLeader else {
+            transferCount = 0
+            return []
+        }
+        guard nextTransfer <= context.now else { return [] }
+        let isLate = transferCount >= Drain.transfersMax
+        nextTransfer = context.now + (isLate ? Drain.lateTransferInterval : Drain.transferInterval)
+        let successors = successors(context)
+        guard !successors.isEmpty else { return [] }
+        transferCount += 1
+        return [.lock(.passLeadership(to: successors))]
+    }
+
+    // MARK: Queries
+
+    /// Whether stopping the program would end its task as lost, and the operator has not allowed that.
+    private func isUnmovable(_ allocation: Allocation) -> Bool {
+        guard current?.isForced != true, !mutation.isOn(.movesLastAttempts) else { return false }
+        return allocation.mayBeRunning && allocation.endCause == nil
+            && !allocation.runsAgain(after: .loss)
+    }
+
+    /// What keeps the node from knowing that it holds no claim; `nil` when nothing does.
+    private func claimsStep(_ context: Context) -> DrainReport.Step? {
+        if mutation.isOn(.drainsWithoutWaiting) { return nil }
+        if context.supervisor.hasLiveContainers { return .tasks }
+        guard context.hasSession else { return .quorum }
+        let hasClaims = !context.supervisor.isEmpty || context.isClaiming || context.lock.hasClaims
+        return hasClaims ? .results : nil
+    }
+
+    /// The live voters that are not being drained themselves.
+    private func successors(_ context: Context) -> [NodeID] {
+        context.lock.voters.filter { voter in
+            guard voter != context.membership.id, let member = context.membership.member(voter)
+            else { return false }
+            return member.state == .alive && member.metadata.drain == nil
+        }
+    }
+
+    private func mustPassLeadership(_ context: Context) -> Bool {
+        context.lock.isLeader && transferCount < Drain.transfersMax && !successors(context).isEmpty
+    }
+
+    private func report(_ context: Context) -> DrainReport {
+        var report = DrainReport(drain: store.saved, uncopiedCount: uncopiedCount)
+        report.runningCount = context.supervisor.claims { $0.phase != .ended }.count
+        guard store.saved?.isComplete == false else { return report }
+        report.timeLeft = deadline.map { max($0 - context.now, .zero) }
+        let unmovable = context.supervisor.claims(where: isUnmovable)
+        report.unmovable = unmovable.prefix(DrainReport.unmovableMax).map(\.task)
+        switch handover {
+        case .waiting, .files: report.step = claimsStep(context) ?? .files
+        case .taskTable: report.step = .taskTable
+        case .over: report.step = claimsStep(context) ?? .leadership
+        }
+        return report
+    }
+}
+
+extension Allocation {
+    fileprivate var mayBeRunning: Bool { phase == .starting || phase == .running }
+}
+
+extension Drain.Context {
+    init(of node: Node, at now: Instant) {
+        self.init(
+            supervisor: node.supervisor, lock: node.lock, table: node.table, trees: node.trees,
+            membership: node.membership,
+            hasSession: !node.lease.needsSession && node.lock.mayAcquire
+                && node.lock.holdsLease(at: now),
+            isClaiming: node.scheduler.stealer.isAsking, wall: node.clock.wall.time(at: now),
+            now: now)
+    }
+}
+
+/// A number and its noun, as in "1 task" and "2 tasks".
+func counted(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }

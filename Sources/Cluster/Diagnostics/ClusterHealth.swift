@@ -1,0 +1,130 @@
+import Gossip
+import Lock
+package import Model
+
+/// Whether work can start, how many more nodes may fail, and what is wrong, as one node sees it.
+///
+/// A *failure* needs a person. A *note* is planned, passing, or the operator's choice.
+package struct ClusterHealth: Hashable, Sendable {
+    /// One thing that is wrong, or worth knowing.
+    package struct Finding: Hashable, Sendable {
+        /// What it is about, for programs.
+        package enum Code: String, Sendable {
+            case notMember = "not_member"
+            case noQuorum = "no_quorum"
+            case recovering
+            case noWorkers = "no_workers"
+            case nodeDead = "node_dead"
+            case tasksHeld = "tasks_held"
+            case noLease = "no_lease"
+            case diskFailing = "disk_failing"
+            case blobStoreFull = "blob_store_full"
+            case voteLost = "vote_lost"
+            case clockSkew = "clock_skew"
+            case draining
+            case drained
+            case maintenance
+            case nodeSuspect = "node_suspect"
+            case votersPending = "voters_pending"
+            case fewNodes = "few_nodes"
+            case mixedVersions = "mixed_versions"
+        }
+
+        /// What it is about.
+        package let code: Code
+        /// What is the case, as a clause without a full stop.
+        package let message: String
+        /// What a person can do about it.
+        package let remedy: String?
+        /// The names of the nodes that it is about, sorted.
+        package let nodes: [String]
+
+        /// Whether it makes the cluster unhealthy; otherwise it is a note.
+        package var isFailure: Bool {
+            switch code {
+            case .notMember, .noQuorum, .recovering, .noWorkers, .nodeDead, .tasksHeld, .noLease,
+                .diskFailing, .blobStoreFull, .voteLost, .clockSkew:
+                true
+            case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
+                .mixedVersions:
+                false
+            }
+        }
+    }
+
+    /// The name of the node whose view this is.
+    package let nodeName: String
+    /// How many members have not left and were not evicted.
+    package let nodeCount: Int
+    /// How many of them are alive or suspect.
+    package let aliveCount: Int
+    /// How many of those take tasks.
+    package let acceptingCount: Int
+    /// How many nodes vote in the lock.
+    package let voterCount: Int
+    /// How many of them are alive or suspect.
+    package let reachableVoterCount: Int
+    /// Whether the lock can grant claims, and a node would ask for them.
+    package let canStartWork: Bool
+    /// Failures first, the gravest of them first.
+    package let findings: [Finding]
+
+    /// How long a daemon that has had no lease yet counts as ready without a quorum.
+    ///
+    /// A script that starts a whole cluster may wait for each node before it starts the next.
+    static let startGrace: Duration = .seconds(60)
+
+    /// Examines a node's view of its cluster.
+    package init(of node: Node, at now: Instant) {
+        let checks = HealthChecks(of: node, at: now)
+        nodeName = node.configuration.name
+        nodeCount = checks.members.count
+        aliveCount = checks.members.count { $0.state.isInReach }
+        acceptingCount = checks.workers.count
+        voterCount = node.lock.voters.count
+        reachableVoterCount = node.lock.voters.count(where: node.membership.isReachable)
+        let all = checks.findings
+        findings = all.filter(\.isFailure) + all.filter { !$0.isFailure }
+        canStartWork = !all.contains {
+            [.notMember, .noQuorum, .recovering, .noWorkers, .noLease].contains($0.code)
+        }
+    }
+
+    /// Whether nothing needs a person.
+    package var isHealthy: Bool { !findings.contains(where: \.isFailure) }
+
+    /// How many more voters may fail at once; negative when the lock has no quorum.
+    package var quorumMargin: Int { reachableVoterCount - (voterCount / 2 + 1) }
+
+    /// Whether work can start, as a sentence.
+    package var summary: String {
+        if canStartWork {
+            return "Work can start on \(acceptingCount) of \(counted(nodeCount, "node"))."
+        }
+        let isLocal = findings.contains { $0.code == .noLease || $0.code == .notMember }
+        return isLocal
+            ? "Node \(nodeName) can't confirm that work can start." : "No work can start."
+    }
+
+    /// How many more nodes may fail, as a sentence.
+    package var tolerance: String {
+        guard voterCount > 0 else { return "The lock's voters are not known yet." }
+        let voters = "(\(reachableVoterCount) of \(counted(voterCount, "voter")) reachable)."
+        if quorumMargin > 0 { return "\(counted(quorumMargin, "more node")) may fail \(voters)" }
+        guard quorumMargin < 0 else { return "No voter may fail \(voters)" }
+        return "\(counted(-quorumMargin, "voter")) must return \(voters)"
+    }
+
+    /// Why a node should get no requests from a load balancer; `nil` when it is ready.
+    ///
+    /// It names no node, since anybody may ask.
+    package static func unreadiness(of node: Node, at now: Instant) -> Refusal? {
+        if let refusal = node.hindrance { return refusal }
+        let isStarting =
+            node.lease.guardDeadline == nil && now - node.lifecycle.started < startGrace
+        guard !isStarting, QuorumLoss(node.lock, node.membership) != nil else { return nil }
+        return Refusal(
+            .unavailable,
+            "no task can start: the lock has no quorum; run 'client health' for details")
+    }
+}

@@ -1,0 +1,51 @@
+package import Model
+
+/// What a client asks about a member's drain.
+package enum DrainCommand: Hashable, Sendable {
+    /// Change nothing.
+    case status
+    /// Take no new work, and move the running tasks after `deadline`.
+    ///
+    /// A node that drains already keeps its deadline and its reason, unless new ones are given.
+    case start(deadline: Duration? = nil, isForced: Bool = false, reason: String? = nil)
+    /// Take work again.
+    case resume
+
+    /// The longest deadline: a year.
+    package static let deadlineMax: Duration = .seconds(365 * 86_400)
+}
+
+/// How far a node has come with its drain, as that node knows it.
+package struct DrainReport: Hashable, Sendable {
+    /// What a draining node waits for, in the usual order; the numbers are sent to peers.
+    package enum Step: UInt8, Sendable {
+        /// Programs are still running.
+        case tasks = 1
+        /// Their outputs are being stored, or the lock has not confirmed their ends.
+        case results
+        /// The node has no lease, so it can't know that the lock has all its results.
+        case quorum
+        /// Other nodes are taking copies of its files.
+        case files
+        /// Other nodes have not confirmed that they have all unfinished tasks.
+        case taskTable
+        /// Another voter is taking over as the lock's leader.
+        case leadership
+    }
+
+    /// The drain; `nil` when the node takes work.
+    package var drain: NodeDrain?
+    /// What the node waits for; `nil` unless it is draining.
+    package var step: Step?
+    /// The time until the deadline, zero after it; `nil` without one.
+    package var timeLeft: Duration?
+    /// How many tasks run on the node.
+    package var runningCount = 0
+    /// Up to `unmovableMax` of those that may not run again, so that the deadline does not stop them.
+    package var unmovable: [TaskID] = []
+    /// How many stored inputs, outputs and logs no other node has taken.
+    package var uncopiedCount = 0
+
+    /// How many unmovable tasks a report names.
+    package static let unmovableMax = 64
+}

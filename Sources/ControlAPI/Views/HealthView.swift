@@ -1,0 +1,68 @@
+/// The cluster's health, as one node sees it.
+package struct HealthView: Codable, Hashable, Sendable {
+    /// Whether no finding is a failure.
+    package var healthy: Bool
+    /// Whether the lock can grant claims, and a node takes tasks.
+    package var canStartWork: Bool
+    /// That as a sentence.
+    package var summary: String
+    /// How many more nodes may fail, as a sentence.
+    package var tolerance: String
+    /// The name of the node that answers.
+    package var node: String
+    /// How many members have not left and were not evicted.
+    package var nodes = 0
+    /// How many of them are alive or suspect.
+    package var alive = 0
+    /// How many of those take tasks.
+    package var accepting = 0
+    /// How many nodes vote in the lock.
+    package var voters = 0
+    /// How many of them are alive or suspect.
+    package var reachableVoters = 0
+    /// How many more voters may fail at once; negative without a quorum.
+    package var quorumMargin = 0
+    /// What is wrong or worth knowing, failures first.
+    package var findings: [HealthFindingView] = []
+
+    /// Makes a view without figures and findings.
+    package init(
+        healthy: Bool, canStartWork: Bool, summary: String, tolerance: String, node: String
+    ) {
+        self.healthy = healthy
+        self.canStartWork = canStartWork
+        self.summary = summary
+        self.tolerance = tolerance
+        self.node = node
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case healthy, summary, tolerance, node, nodes, alive, accepting, voters, findings
+        case canStartWork = "can_start_work"
+        case reachableVoters = "reachable_voters"
+        case quorumMargin = "quorum_margin"
+    }
+}
+
+/// One thing that is wrong with a cluster, or worth knowing.
+package struct HealthFindingView: Codable, Hashable, Sendable {
+    /// `failure` or `note`.
+    package var severity: String
+    /// A fixed word for programs.
+    package var code: String
+    /// What is the case.
+    package var message: String
+    /// What to do about it.
+    package var remedy: String?
+    /// The names of the nodes that it is about.
+    package var nodes: [String]
+
+    /// Makes a view.
+    package init(isFailure: Bool, code: String, message: String, remedy: String?, nodes: [String]) {
+        severity = isFailure ? "failure" : "note"
+        self.code = code
+        self.message = message
+        self.remedy = remedy
+        self.nodes = nodes
+    }
+}
