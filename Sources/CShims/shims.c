@@ -2,6 +2,7 @@
 #include "CShims.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <link.h>
 #include <linux/dqblk_xfs.h>
 #include <linux/fs.h>
 #include <linux/openat2.h>
@@ -20,6 +21,7 @@
 #include <sys/inotify.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -408,4 +410,34 @@ uint64_t magpie_memory_available_bytes(void) {
 uint64_t magpie_allocated_bytes(void) {
     struct mallinfo2 info = mallinfo2();
     return (uint64_t)info.uordblks + (uint64_t)info.hblkhd;
+}
+
+static int lock_segments(struct dl_phdr_info *object, size_t size, void *failure) {
+    (void)size;
+    for (int index = 0; index < object->dlpi_phnum; index++) {
+        const ElfW(Phdr) *segment = &object->dlpi_phdr[index];
+        void *start = (void *)(object->dlpi_addr + segment->p_vaddr);
+        if (segment->p_type == PT_LOAD && mlock2(start, segment->p_memsz, MLOCK_ONFAULT) != 0)
+            *(int *)failure = errno;
+    }
+    return 0;
+}
+
+int magpie_lock_code(void) {
+    int failure = 0;
+    dl_iterate_phdr(lock_segments, &failure);
+    errno = failure;
+    return failure == 0 ? 0 : -1;
+}
+
+int magpie_raise_thread_priority(int steps) {
+    // On Linux all of these calls concern the calling thread alone.
+    struct sched_param parameters;
+    int policy = sched_getscheduler(0), before = getpriority(PRIO_PROCESS, 0);
+    // A fork resets only negative values, so a daemon that was started with nice stays as it is.
+    if (before > 0) return 0;
+    if (policy < 0 || sched_getparam(0, &parameters) != 0 ||
+        sched_setscheduler(0, policy | SCHED_RESET_ON_FORK, &parameters) != 0)
+        return -1;
+    return setpriority(PRIO_PROCESS, 0, before - steps);
 }

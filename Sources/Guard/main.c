@@ -36,6 +36,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
@@ -55,6 +56,8 @@
 #define USERS_RANGES 0x4000u
 // The most namespaces at a time; more are refused.
 #define SANDBOXES_MAX 4096
+// The nice value of the guard, and of the first process of each namespace.
+#define GUARD_NICE (-10)
 
 struct sandbox {
     pid_t init;   // first process of the namespace, as seen from here
@@ -285,8 +288,12 @@ static void serve(void) {
 }
 
 // All containers hang on this process: the kernel is to look elsewhere for memory, and each container
-// takes a descriptor. Where it may not ask for that, it does without.
+// takes a descriptor. It must move its timer in time however busy the machine is, so it gets the CPU first
+// and its code stays in memory. Tasks do not descend from it, and inherit none of this. Where it may not
+// ask for something, it does without.
 static void be_lasting(void) {
+    if (getpriority(PRIO_PROCESS, 0) > GUARD_NICE) setpriority(PRIO_PROCESS, 0, GUARD_NICE);
+    mlockall(MCL_CURRENT | MCL_ONFAULT);
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
         files.rlim_cur = files.rlim_max;

@@ -1,10 +1,11 @@
 // Starts the container monitor, or a whole daemon, in a mount namespace of its own.
 //
-//     magpie-launch [--join PROCESS INODE] [--mappers NEWUIDMAP NEWGIDMAP] [--own-users UIDS GIDS]
-//                   [--hide DIR] [--pin SOURCE TARGET]… [--users DIR] [--user-attributes]
-//                   [--overlay LOWER UPPER WORK TARGET] -- PROGRAM ARGS…
-//     magpie-launch --here PROGRAM ARGS…
+//     magpie-launch [--nice] [--join PROCESS INODE] [--mappers NEWUIDMAP NEWGIDMAP]
+//                   [--own-users UIDS GIDS] [--hide DIR] [--pin SOURCE TARGET]… [--users DIR]
+//                   [--user-attributes] [--overlay LOWER UPPER WORK TARGET] -- PROGRAM ARGS…
+//     magpie-launch [--nice] --here PROGRAM ARGS…
 //
+// --nice lowers the program's CPU priority, for tasks that share the daemon's cgroup.
 // --own-users makes the caller, who may be an ordinary user, root of a user namespace first; --mappers
 // write maps with more than the caller's own user in them. --join enters the user namespace of a
 // process instead, if that has it still: containers of an earlier life are in there.
@@ -207,10 +208,15 @@ static void be_ordinary(void) {
 int main(int argc, char **argv) {
     int index = 1;
     bool has_users;
-    if (argc > 2 && strcmp(argv[1], "--here") == 0) {
+    if (index < argc && strcmp(argv[index], "--nice") == 0) {
+        // Ten steps are a ninth of the daemon's weight.
+        (void)!nice(10);
+        index++;
+    }
+    if (index + 1 < argc && strcmp(argv[index], "--here") == 0) {
         be_ordinary();
-        execv(argv[2], argv + 2);
-        return fail("run", argv[2]);
+        execv(argv[index + 1], argv + index + 1);
+        return fail("run", argv[index + 1]);
     }
     int status = enter_users(argc, argv, &index, &has_users);
     if (status != 0) return status;

@@ -50,7 +50,17 @@ extension RaftEngine {
         guard join(entries, behind: previousIndex, emit: emit) else { return }
         var matched = max(lastNew, log.snapshot.index)
         if configuration.mutation.isOn(.answersLastIndex) { matched = max(lastBefore, matched) }
-        acknowledge(matched, round: round, to: sender, emit: emit)
+        // A heartbeat must not wait for the disk: the leader would step down, and every lease would
+        // end. An entry of this term on the disk shows that the term itself is there.
+        if entries.isEmpty, log.term(at: persistedIndex) == term {
+            let stored = min(matched, persistedIndex)
+            emit(
+                .send(
+                    RaftMessage(term: term, .appendReply(matchIndex: stored, round: round)),
+                    to: sender))
+        } else {
+            acknowledge(matched, round: round, to: sender, emit: emit)
+        }
         let isUnchecked = configuration.mutation.isOn(.commitsUnchecked)
         advanceCommit(to: isUnchecked ? commit : min(commit, matched), emit: emit)
     }

@@ -1,4 +1,4 @@
-import Model
+package import Model
 
 /// What a leader sends, what comes back, and what is committed. Source: paper §5.3, §7.
 ///
@@ -86,6 +86,16 @@ extension RaftEngine {
     }
 
     // MARK: The leader hears
+
+    /// Whether a message only answers a heartbeat, while its sender has yet to store entries.
+    ///
+    /// A member whose disk hangs sends nothing else.
+    package func showsNoProgress(_ message: RaftMessage, from peer: NodeID) -> Bool {
+        guard case .appendReply(let matchIndex, _) = message.content,
+            let progress = leading?.progress[peer]
+        else { return false }
+        return matchIndex <= progress.matchIndex && progress.matchIndex < log.lastIndex
+    }
 
     mutating func appended(
         by peer: NodeID, upTo matchIndex: UInt64, round: UInt64, at now: Instant,

@@ -92,6 +92,9 @@ actor TestNode {
         await end(with: signal)
     }
 
+    /// The daemon's process; `nil` when it does not run.
+    var processID: pid_t? { process?.id }
+
     /// How many descriptors the daemon has open.
     func descriptorCount() throws -> Int {
         guard let process else { return 0 }

@@ -144,6 +144,9 @@ struct RaftChecker {
                 fail("node \(number) acts in term \(message.term), which its disk does not know")
             }
         case .appendReply(let matchIndex, _):
+            if durable.term < message.term {
+                fail("node \(number) answers in term \(message.term), which its disk does not know")
+            }
             if matchIndex > disk.lastIndex {
                 fail("node \(number) acknowledges \(matchIndex) before it is on its disk")
             }

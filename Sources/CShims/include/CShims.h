@@ -112,6 +112,14 @@ size_t magpie_content_boundary(const void *bytes, size_t start, size_t end);
 /// How much memory the machine has for new programs; `UINT64_MAX` where the kernel does not say.
 uint64_t magpie_memory_available_bytes(void);
 
+/// Keeps the pages of the program and its libraries in memory once they are used; 0, or -1 and errno
+/// if some could not be locked. Children inherit nothing of it.
+int magpie_lock_code(void);
+
+/// Lowers the calling thread's nice value by `steps`; 0, or -1 and errno. Threads and processes that it
+/// starts do not inherit a negative value.
+int magpie_raise_thread_priority(int steps);
+
 /// How many bytes the allocator has given out and not got back; for benchmarks.
 uint64_t magpie_allocated_bytes(void);
 

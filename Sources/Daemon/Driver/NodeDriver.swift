@@ -32,6 +32,7 @@ final class NodeDriver: @unchecked Sendable {
     private var lastRequest: UInt64 = 0
     private let changes: ChangeFeed
     private var journal: NodeJournal
+    private let backgroundLog = BackgroundLog()
     /// Runs `blobs` while the node lives.
     private var blobTask: Task<Void, Never>?
     /// The membership view, once an effect of the present event has asked for it.
@@ -68,7 +69,7 @@ final class NodeDriver: @unchecked Sendable {
         blobs = BlobService(
             images: self.images, runner: runner, transport: transport, logger: logger)
         changes = ChangeFeed(loop: loop)
-        journal = NodeJournal(logger: logger)
+        journal = NodeJournal(logger: backgroundLog.wrapping(logger))
         self.dataDirectory = dataDirectory
         copies = LogCopyStore(directory: "\(dataDirectory)/log-copies")
         self.loop = loop
@@ -126,6 +127,7 @@ final class NodeDriver: @unchecked Sendable {
             changes.finish()
             blobTask?.cancel()
         }.get()
+        await backgroundLog.flush()
     }
 
     /// Sets what happens once the node has left its cluster, or must not go on.

@@ -68,6 +68,7 @@ enum Daemon {
         let path = "\(settings.dataDirectory)/state.sqlite"
         let isKeyNew = directory.keys.areMissing
         let loop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
+        if runner != nil { DaemonPriority.raise(loop, logger: logger) }
         let transport = Transport(
             loop: loop, identity: try StreamIdentity(seed: try directory.keys.seed()))
         let driver = NodeDriver(

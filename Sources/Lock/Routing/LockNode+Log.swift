@@ -24,7 +24,10 @@ extension LockNode {
         case .drop: break
         case .dropAndSendWatermark: sendWatermark(to: sender, emit: emit)
         case .deliver:
-            leadership?.voters.didHear(sender, engine: log.engine, at: now)
+            // A voter that answers but stores nothing must be replaced like a silent one.
+            if !log.engine.showsNoProgress(message, from: sender) {
+                leadership?.voters.didHear(sender, engine: log.engine, at: now)
+            }
             raft(.received(message, from: sender), at: now, emit: emit)
         }
     }

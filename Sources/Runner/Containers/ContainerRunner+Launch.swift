@@ -109,7 +109,7 @@ extension ContainerRunner {
         _ plan: ContainerPlan, _ paths: ContainerPaths, _ sandbox: Sandbox
     ) -> [String] {
         let (id, spec) = ("\(paths.id)", plan.spec)
-        var arguments: [String] = []
+        var arguments = priorityOptions
         if let hidden = cgroups.hidden { arguments += ["--hide", hidden] }
         if spec.options.hasUserNamespace { arguments += ["--users", "/proc/\(sandbox.process)"] }
         if configuration.rootlessUser != nil { arguments += ["--user-attributes"] }
@@ -152,6 +152,11 @@ extension ContainerRunner {
         }
         return arguments
     }
+
+    /// The launcher's first options.
+    ///
+    /// Without a cgroup around them, each process of a task competes with the daemon for the CPU.
+    var priorityOptions: [String] { cgroups.isUsable ? [] : ["--nice"] }
 
     /// Options that come before the runtime's command.
     var runtimeOptions: [String] {

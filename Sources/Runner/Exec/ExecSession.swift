@@ -123,7 +123,8 @@ final class ExecSession: SessionEndpoint {
         _ arguments: [String], _ input: Int32, _ output: Int32, _ errors: Int32
     ) throws(RunnerError) -> Int32 {
         let process = try Spawner.spawn(
-            runner.configuration.launcher, ["--here", runner.configuration.runtime] + arguments,
+            runner.configuration.launcher,
+            runner.priorityOptions + ["--here", runner.configuration.runtime] + arguments,
             directory: nil, input: input, output: output, errors: errors, inherited: -1,
             environment: [])
         runtime = process

@@ -1,0 +1,45 @@
+import CShims
+import Foundation
+import Logging
+import NIOCore
+
+/// Protects the thread that renews the lease from tasks that use the whole machine.
+///
+/// Each step needs a privilege, and is skipped without it. Tasks inherit none of them.
+/// Source: decision 60.
+enum DaemonPriority {
+    /// How far the event loop's nice value is lowered: nine times the weight of a container monitor.
+    private static let niceSteps: Int32 = 10
+    /// The daemon's OOM score, as in the systemd unit; the launcher resets it for tasks.
+    private static let outOfMemoryScore = -500
+    private static let scorePath = "/proc/self/oom_score_adj"
+
+    /// Raises the priority of the node's event loop, and keeps the daemon and its code in memory.
+    static func raise(_ loop: any EventLoop, logger: Logger) {
+        // Evicted code would have to be read again from a disk that tasks keep busy.
+        if magpie_lock_code() != 0 { note("lock the daemon's code in memory", errno, logger) }
+        lowerOutOfMemoryScore(logger)
+        // Only this thread: hashing and unpacking files must not take the CPU from tasks.
+        loop.execute {
+            if magpie_raise_thread_priority(niceSteps) != 0 {
+                note("raise the daemon's CPU priority", errno, logger)
+            }
+        }
+    }
+
+    /// Leaves a score that the operator has set as it is.
+    private static func lowerOutOfMemoryScore(_ logger: Logger) {
+        guard (try? String(contentsOfFile: scorePath, encoding: .utf8)) == "0\n" else { return }
+        let file = open(scorePath, O_WRONLY | O_CLOEXEC)
+        guard file >= 0 else { return note("open \(scorePath)", errno, logger) }
+        defer { close(file) }
+        let text = "\(outOfMemoryScore)"
+        if write(file, text, text.utf8.count) < 0 {
+            note("lower the daemon's OOM score", errno, logger)
+        }
+    }
+
+    private static func note(_ operation: String, _ code: Int32, _ logger: Logger) {
+        logger.debug("could not \(operation): \(String(cString: strerror(code)))")
+    }
+}

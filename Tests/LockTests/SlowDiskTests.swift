@@ -1,0 +1,28 @@
+import Model
+import Testing
+
+@testable import Lock
+@testable import LockHarness
+
+/// Leases while tasks keep the voters' disks busy.
+@Suite struct SlowDiskTests {
+    @Test(arguments: [1, 3, 7])
+    func `leases outlast syncs that are longer than a lease, and claims wait`(count: Int) throws {
+        let bench = LockBench(seed: 9)
+        bench.found(count)
+        bench.acquire(1, [1])
+        bench.run(for: .seconds(1))
+        let leader = try #require(bench.machines.values.first { $0.node?.isLeader == true })
+        let holder = try #require(bench.machines[1])
+        let usual = bench.syncTime
+        bench.syncTime = .seconds(12)
+        bench.acquire(1, [2])
+        bench.run(for: .seconds(11))
+        #expect(Array(holder.running.keys) == [LockBench.task(1)])
+        #expect(leader.node?.isLeader == true)
+        bench.syncTime = usual
+        #expect(bench.run(atMost: .seconds(300)) { holder.running.count == 2 })
+        #expect(bench.record.lapses == 0)
+        #expect(bench.record.violations.isEmpty)
+    }
+}
