@@ -27,7 +27,7 @@ import Testing
         "1-0123456789abcdef0123456789abcdef-01900000-0000-7000-8000-000000000000.1.2"
 
     static let refused = [
-        Refused(method: .GET, path: "/", status: 404, code: "not_found", words: "openapi"),
+        Refused(method: .GET, path: "/x", status: 404, code: "not_found", words: "openapi"),
         Refused(method: .GET, path: "/v1/nope", status: 404, code: "not_found", words: "/v1/nope"),
         Refused(
             method: .DELETE, path: "/v1/tasks", status: 405, code: "method_not_allowed",

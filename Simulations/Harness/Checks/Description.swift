@@ -175,9 +175,10 @@ enum Description {
         switch reply {
         case .submitted(let id, let copies): "submitted \(id), \(copies) copies"
         case .token: "token"
+        case .nodeUse(let uses, _): "use of \(uses.count) nodes"
         case .refused(let refusal): "refused (\(refusal.code)): \(refusal.message)"
         case .accepted, .log, .usage, .call, .joined, .evicted, .imageCopies, .treeCopies,
-            .treeHolders, .snapshot, .canceled:
+            .treeHolders, .snapshot, .canceled, .drain:
             "\(reply)"
         }
     }

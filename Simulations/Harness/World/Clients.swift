@@ -97,6 +97,7 @@ struct Clients {
         case bulkCancel
         case addSchedule(Int)
         case meddle
+        case nodeUse
         case token(joiner: Int)
         case join
         case forget

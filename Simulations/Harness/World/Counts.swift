@@ -32,6 +32,8 @@ package struct Counts: Sendable {
     package var deviceAssignments = 0
     /// Programs that were started.
     package var starts = 0
+    /// Readings of other nodes' measured use that were checked.
+    package var useReadings = 0
     /// Leases that ended before they were renewed.
     package var lapses = 0
     /// Minorities that stayed away while the rest had to go on.

@@ -130,6 +130,7 @@ extension World {
         case (.nameImage(let number), .accepted): imageNamed(number, by: machine)
         case (.copyImage(let number), .imageCopies(let copies)):
             checkCopies(ofImage: number, copies, by: machine, asked: entry.asked)
+        case (.nodeUse, .nodeUse(let uses, _)): checkReportedUse(uses, by: machine)
         case (.recoverLock, .accepted): lockRecovered()
         case (.leave, .accepted): left(machine, asked: entry.asked)
         case (.token(let joiner), .token(let token, _)): join(joiner, with: token, by: machine)

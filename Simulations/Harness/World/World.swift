@@ -59,6 +59,7 @@ package final class World {
     package internal(set) var now: Int64 = 0
     var queue = EventQueue<Event>()
     var machines: [Machine] = []
+    var reportedUse = ReportedUseChecker()
     var network: VirtualNetwork
     /// What must hold at every step.
     package internal(set) var checker = Checker()
@@ -211,6 +212,7 @@ package final class World {
             return queue.insert(deferred, at: machine.frozenUntil)
         }
         counts.nodeEvents += 1
+        if scenario.hasDashboards { noteActivity(event, of: machine) }
         if !isStudy { trace.note(event, by: machine, at: now) }
         if case .request(let id, let request) = event { note(id, request, at: machine) }
         var pending: [NodeEffect] = []
@@ -322,6 +324,7 @@ package final class World {
                     memoryAvailableBytes: scenario.capacity(of: machine.index).memoryBytes,
                     isDiskFull: machine.disk.isFull)))
         if !isStudy { measureContainers(of: machine) }
+        pollUse(of: machine)
         queue.insert(
             .report(machine.index, life: life), at: now + scenario.reportInterval.nanoseconds)
     }

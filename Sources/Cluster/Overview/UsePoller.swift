@@ -41,12 +41,11 @@ struct UsePoller: Sendable {
         measurement = (uses.reduce(.zero) { $0 + $1.resources }, now)
     }
 
-    /// Answers a client, and asks the peers whose turn it is.
+    /// Answers a client, and asks those of the `reachable` peers whose turn it is.
     mutating func report(
-        for request: RequestID, _ features: FeatureGate, _ supervisor: ContainerSupervisor,
+        for request: RequestID, reachable: [NodeID], _ supervisor: ContainerSupervisor,
         at now: Instant
     ) -> [Action] {
-        let reachable = features.peers(with: .schedules)
         peers = reachable.reduce(into: [:]) { $0[$1] = peers[$1] }
         let ageMax = UsePoller.readingAgeMax(peerCount: reachable.count)
         var uses = peers.compactMapValues { peer in

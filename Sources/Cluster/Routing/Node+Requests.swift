@@ -42,7 +42,9 @@ extension Node {
                 signal, to: task, for: id, table, membership, supervisor, &queryCounter, at: now)
         case .stats(let task):
             try queries.stats(of: task, for: id, table, &queryCounter, at: now)
-        case .nodeUse: queries.use.report(for: id, features, supervisor, at: now)
+        case .nodeUse:
+            queries.use.report(
+                for: id, reachable: features.peers(with: .schedules), supervisor, at: now)
         case .openCall(let task, let target):
             try queries.openExec(target, in: task, for: id, table, &queryCounter, at: now)
         case .call(let session, let command):

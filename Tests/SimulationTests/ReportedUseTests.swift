@@ -1,0 +1,14 @@
+import SimulationHarness
+import Testing
+
+@Suite struct ReportedUseTests {
+    @Test func `under faults a node's reported use is recent and true, or unknown`() {
+        let results = (1...4 as ClosedRange<UInt64>).map { seed in
+            var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 30)
+            (scenario.hasDashboards, scenario.arrayShare) = (true, 0)
+            return World.run(scenario)
+        }
+        #expect(results.compactMap(\.violation?.message) == [])
+        #expect(results.contains { $0.counts.useReadings > 0 })
+    }
+}
