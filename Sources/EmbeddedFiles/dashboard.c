@@ -2,12 +2,136 @@
 
 #pragma clang diagnostic ignored "-Wc23-extensions"
 
+static const unsigned char actions_js[] = {
+#embed "../Dashboard/actions.js"
+};
+static const unsigned char api_js[] = {
+#embed "../Dashboard/api.js"
+};
+static const unsigned char dom_js[] = {
+#embed "../Dashboard/dom.js"
+};
+static const unsigned char files_js[] = {
+#embed "../Dashboard/files.js"
+};
+static const unsigned char frame_js[] = {
+#embed "../Dashboard/frame.js"
+};
+static const unsigned char icon_svg[] = {
+#embed "../Dashboard/icon.svg"
+};
 static const unsigned char index_html[] = {
 #embed "../Dashboard/index.html"
 };
+static const unsigned char log_lines_js[] = {
+#embed "../Dashboard/log-lines.js"
+};
+static const unsigned char log_panel_js[] = {
+#embed "../Dashboard/log-panel.js"
+};
+static const unsigned char log_stream_js[] = {
+#embed "../Dashboard/log-stream.js"
+};
+static const unsigned char main_js[] = {
+#embed "../Dashboard/main.js"
+};
+static const unsigned char member_map_js[] = {
+#embed "../Dashboard/member-map.js"
+};
+static const unsigned char node_table_js[] = {
+#embed "../Dashboard/node-table.js"
+};
+static const unsigned char nodes_view_js[] = {
+#embed "../Dashboard/nodes-view.js"
+};
+static const unsigned char overview_view_js[] = {
+#embed "../Dashboard/overview-view.js"
+};
+static const unsigned char page_css[] = {
+#embed "../Dashboard/page.css"
+};
+static const unsigned char plot_js[] = {
+#embed "../Dashboard/plot.js"
+};
+static const unsigned char poll_js[] = {
+#embed "../Dashboard/poll.js"
+};
+static const unsigned char queue_chart_js[] = {
+#embed "../Dashboard/queue-chart.js"
+};
+static const unsigned char route_js[] = {
+#embed "../Dashboard/route.js"
+};
+static const unsigned char schedules_view_js[] = {
+#embed "../Dashboard/schedules-view.js"
+};
+static const unsigned char session_js[] = {
+#embed "../Dashboard/session.js"
+};
+static const unsigned char states_js[] = {
+#embed "../Dashboard/states.js"
+};
+static const unsigned char task_table_js[] = {
+#embed "../Dashboard/task-table.js"
+};
+static const unsigned char task_view_js[] = {
+#embed "../Dashboard/task-view.js"
+};
+static const unsigned char tasks_view_js[] = {
+#embed "../Dashboard/tasks-view.js"
+};
+static const unsigned char text_js[] = {
+#embed "../Dashboard/text.js"
+};
+static const unsigned char timeline_chart_js[] = {
+#embed "../Dashboard/timeline-chart.js"
+};
+static const unsigned char timeline_view_js[] = {
+#embed "../Dashboard/timeline-view.js"
+};
+static const unsigned char users_view_js[] = {
+#embed "../Dashboard/users-view.js"
+};
+static const unsigned char widgets_css[] = {
+#embed "../Dashboard/widgets.css"
+};
+static const unsigned char widgets_js[] = {
+#embed "../Dashboard/widgets.js"
+};
 
 static const magpie_embedded_file files[] = {
+    {"actions.js", actions_js, sizeof actions_js},
+    {"api.js", api_js, sizeof api_js},
+    {"dom.js", dom_js, sizeof dom_js},
+    {"files.js", files_js, sizeof files_js},
+    {"frame.js", frame_js, sizeof frame_js},
+    {"icon.svg", icon_svg, sizeof icon_svg},
     {"index.html", index_html, sizeof index_html},
+    {"log-lines.js", log_lines_js, sizeof log_lines_js},
+    {"log-panel.js", log_panel_js, sizeof log_panel_js},
+    {"log-stream.js", log_stream_js, sizeof log_stream_js},
+    {"main.js", main_js, sizeof main_js},
+    {"member-map.js", member_map_js, sizeof member_map_js},
+    {"node-table.js", node_table_js, sizeof node_table_js},
+    {"nodes-view.js", nodes_view_js, sizeof nodes_view_js},
+    {"overview-view.js", overview_view_js, sizeof overview_view_js},
+    {"page.css", page_css, sizeof page_css},
+    {"plot.js", plot_js, sizeof plot_js},
+    {"poll.js", poll_js, sizeof poll_js},
+    {"queue-chart.js", queue_chart_js, sizeof queue_chart_js},
+    {"route.js", route_js, sizeof route_js},
+    {"schedules-view.js", schedules_view_js, sizeof schedules_view_js},
+    {"session.js", session_js, sizeof session_js},
+    {"states.js", states_js, sizeof states_js},
+    {"task-table.js", task_table_js, sizeof task_table_js},
+    {"task-view.js", task_view_js, sizeof task_view_js},
+    {"tasks-view.js", tasks_view_js, sizeof tasks_view_js},
+    {"text.js", text_js, sizeof text_js},
+    {"timeline-chart.js", timeline_chart_js, sizeof timeline_chart_js},
+    {"timeline-view.js", timeline_view_js, sizeof timeline_view_js},
+    {"users-view.js", users_view_js, sizeof users_view_js},
+    {"widgets.css", widgets_css, sizeof widgets_css},
+    {"widgets.js", widgets_js, sizeof widgets_js},
 };
 
 size_t magpie_dashboard_file_count(void) { return sizeof files / sizeof files[0]; }

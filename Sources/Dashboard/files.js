@@ -1,0 +1,87 @@
+// Lists and downloads the files that a task has left.
+
+import { announce } from "./actions.js";
+import { asAPIError, hasToken, request } from "./api.js";
+import { h } from "./dom.js";
+import { poll } from "./poll.js";
+import { linkHere, withQuery } from "./route.js";
+import { hasEnded } from "./states.js";
+import { bytes, shortID } from "./text.js";
+import { callout, empty, loaded, panel, step, table } from "./widgets.js";
+
+const PAGE_SIZE = 100;
+/** The largest download that passes through the page's memory. */
+const BUFFERED_SIZE_BYTES_MAX = 1 << 30;
+
+/**
+ * A link that saves what an address of the API returns.
+ * @param {string} path
+ * @param {string} name
+ * @param {string} text
+ * @param {import("./dom.js").Props} props
+ */
+export function downloadLink(path, name, text, props = {}) {
+  const onclick = (/** @type {Event} */ event) => {
+    // A link cannot send a token, so the page must fetch the file itself.
+    if (!hasToken()) return;
+    event.preventDefault();
+    save(path, name).catch((error) => announce(`Could not download ${name}: ${asAPIError(error).message}`));
+  };
+  return h("a", { ...props, href: path, download: name, onclick }, text);
+}
+
+/**
+ * @param {string} path
+ * @param {string} name
+ */
+async function save(path, name) {
+  const response = await request(path);
+  if (Number(response.headers.get("Content-Length")) > BUFFERED_SIZE_BYTES_MAX) {
+    await response.body?.cancel();
+    announce(`${name} is too large for this page. Use 'client cp', or open the page with 'client dashboard'.`);
+    return;
+  }
+  announce(`Downloading ${name}…`);
+  // This type keeps a browser from ever showing the content as a page of this origin.
+  const href = URL.createObjectURL(new Blob([await response.blob()], { type: "application/octet-stream" }));
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}
+
+/**
+ * @param {Task} task
+ * @param {import("./route.js").Route} route
+ */
+export function filesPanel(task, { query: { path = "", after } }) {
+  const { files, error, lost } = task.outputs ?? {};
+  if (error) return panel("Files", null, callout("bad", `The files could not be stored: ${error}`));
+  if (lost) return panel("Files", null, callout("warn", "No reachable node has this task's files."));
+  if (!files?.digest) {
+    const copy = `client cp ${shortID(task.id)}: out/`;
+    return panel("Files", null, hasEnded(task)
+      ? empty("The task left no files. To keep some, submit with --here or --download.")
+      : empty("Files appear here when the task ends. To copy them while it runs:", copy));
+  }
+  const tree = `v1/trees/${files.digest}`;
+  /** @type {import("./poll.js").Polled<{ entries: TreeEntry[], next?: string }>} */
+  const listing = poll(withQuery(`${tree}/entries`, { path, after, limit: PAGE_SIZE }), 600_000);
+  const folderLink = (/** @type {string} */ folder, /** @type {string} */ text) =>
+    h("a", { href: linkHere({ path: folder, after: null }) }, text);
+  const name = (/** @type {TreeEntry} */ entry) => {
+    if (entry.kind === "folder") return folderLink(entry.path, `${entry.name}/`);
+    if (entry.kind !== "file") return `${entry.name} → ${entry.target ?? ""}`;
+    return downloadLink(withQuery(`${tree}/file`, { path: entry.path }), entry.name, entry.name);
+  };
+  const folders = path.split("/").filter(Boolean);
+  const trail = h("span.mono", folderLink("", "/work"),
+    folders.map((folder, index) => ["/", folderLink(folders.slice(0, index + 1).join("/"), folder)]));
+  return panel("Files", [trail, h("span.muted", `${bytes(files.size_bytes)} in all`)],
+    loaded(listing, ({ entries, next }) => [
+      entries.length === 0 ? empty("This folder is empty.") : table([
+        ["Name", "mono", name],
+        ["Size", "number short", (entry) => (entry.kind === "file" ? bytes(entry.size_bytes ?? 0) : entry.kind)],
+      ], entries, (entry) => entry.path),
+      (next || after) && h("footer",
+        step("First", Boolean(after) && { after: null }), step("Next", Boolean(next) && { after: next })),
+    ]));
+}

@@ -1,0 +1,22 @@
+// Decides when the page is drawn: after any change, and at most once a frame.
+
+let draw = () => {};
+let isScheduled = false;
+
+/**
+ * Sets the function that draws the page.
+ * @param {() => void} action
+ */
+export function onRedraw(action) {
+  draw = action;
+}
+
+/** Asks for the page to be drawn. Browsers give no frames to a hidden tab. */
+export function redraw() {
+  if (isScheduled) return;
+  isScheduled = true;
+  requestAnimationFrame(() => {
+    isScheduled = false;
+    draw();
+  });
+}

@@ -1,0 +1,59 @@
+// Who the caller is and what the page offers them. The node enforces the same rules.
+
+import { hasToken, setToken } from "./api.js";
+import { h } from "./dom.js";
+import { poll } from "./poll.js";
+import { capitalize } from "./text.js";
+import { callout } from "./widgets.js";
+
+/** @returns {import("./poll.js").Polled<Access>} */
+export const access = () => poll("v1/access", 30_000);
+
+export const isAdmin = () => access().data?.role === "admin";
+
+/**
+ * Whether the caller may cancel, retry or pause something.
+ * @param {{ submitter?: string | null }} item
+ */
+export function mayChange({ submitter }) {
+  const caller = access().data;
+  if (caller?.role === "user") return Boolean(submitter) && submitter === caller.name;
+  return caller?.role === "submit" || caller?.role === "admin";
+}
+
+/**
+ * Whether the caller may see a task's log and files.
+ * @param {Task} task
+ */
+export const mayRead = (task) => access().data?.role === "read" || mayChange(task);
+
+/**
+ * Says how to get access.
+ * @param {import("./api.js").APIError} error
+ */
+export function signIn(error) {
+  // Only the TLS listener takes tokens. Any other refusal came through `client dashboard`.
+  if (location.protocol !== "https:") {
+    return h("section.panel.sign-in",
+      h("h1", "This session has ended"),
+      h("p", capitalize(error.message)),
+      h("p", "Run ", h("code", "client dashboard"), " again and open its new link."));
+  }
+  return h("form.panel.sign-in", { onsubmit: submitToken },
+    h("h1", "Sign in"),
+    h("p", "Enter an API token of this node. To create one, run ",
+      h("code", "daemon api-token --role read"), " on it."),
+    hasToken() && callout("bad", capitalize(error.message)),
+    h("label", "API token", h("input", {
+      name: "token", type: "password", required: true, autocomplete: "off", autofocus: true,
+      pattern: "\\s*[!-~]+\\s*", title: "The token as printed, without spaces",
+    })),
+    h("button.primary", "Sign in"),
+    h("p.muted", "The token stays in this tab until you close it or sign out."));
+}
+
+/** @param {SubmitEvent} event */
+function submitToken(event) {
+  event.preventDefault();
+  setToken(String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("token")).trim());
+}

@@ -1,0 +1,153 @@
+// One task, array or member of an array.
+
+import { taskButton } from "./actions.js";
+import { h } from "./dom.js";
+import { filesPanel } from "./files.js";
+import { logPanel } from "./log-panel.js";
+import { memberMap } from "./member-map.js";
+import { poll } from "./poll.js";
+import { link } from "./route.js";
+import { mayRead } from "./session.js";
+import { badge, hasEnded } from "./states.js";
+import { taskBadge, userLink } from "./task-table.js";
+import { bytes, capitalize, commandLine, duration, number, plural, shorten, shortID } from "./text.js";
+import {
+  callout, empty, facts, fullTime, heading, labelLinks, loaded, panel, runTime, table, when,
+} from "./widgets.js";
+
+/** How many rows of attempts, parents and the like are shown. */
+const ROWS_MAX = 100;
+const COMMAND_LENGTH_MAX = 20_000;
+
+/** @param {import("./route.js").Route} route */
+export function taskView(route) {
+  /** @type {import("./poll.js").Polled<Task>} */
+  const polled = poll(`v1/tasks/${route.id}`);
+  return loaded(polled, (task) => {
+    const name = shorten(task.name ?? commandLine(task.command), 80) + (task.member ? ` [${task.member.index}]` : "");
+    const output = () => (mayRead(task)
+      ? [logPanel(task), task.state !== "queued" && filesPanel(task, route)]
+      : panel("Log and files", null, empty("Your role shows the log and files of your own tasks only.")));
+    return [
+      heading([h("span.title", name), taskBadge(task)], taskButton(task)),
+      explanations(task),
+      h("div.columns",
+        h("div.stack",
+          task.state === "queued" && whyPanel(task),
+          task.array ? memberMap(task, route) : output(),
+          attemptsPanel(task), parentsPanel(task)),
+        panel("Details", null, details(task))),
+    ];
+  });
+}
+
+/** @param {Task} task */
+function explanations(task) {
+  const { waiting, array } = task;
+  const waitsFor = waiting?.reason ?? task.waits_for;
+  const left = waiting?.seconds_left;
+  return [
+    waitsFor && callout("busy",
+      h("strong", "Waiting: "), waitsFor, left ? ` (about ${duration(Math.ceil(left) * 1000)} left)` : "",
+      waiting?.remedy && h("div", capitalize(waiting.remedy))),
+    task.reason && task.reason !== waitsFor &&
+      callout(task.state === "failed" ? "bad" : "idle", capitalize(task.reason)),
+    array?.stop_reason && array.stop_reason !== task.reason && callout("warn", capitalize(array.stop_reason)),
+  ];
+}
+
+/**
+ * Why each node has not taken the task; nodes with the same reason share a row.
+ * @param {Task} task
+ */
+function whyPanel(task) {
+  /** @type {import("./poll.js").Polled<Why[]>} */
+  const polled = poll(`v1/tasks/${task.id}/why`, 2000);
+  return panel("Why it has not started", null, loaded(polled, (answers) => {
+    /** @type {Map<string, string[]>} */
+    const nodes = new Map();
+    for (const { node, reason } of answers) nodes.set(reason, [...(nodes.get(reason) ?? []), node].sort());
+    const names = (/** @type {string[]} */ all) =>
+      all.slice(0, 5).join(", ") + (all.length > 5 ? ` and ${all.length - 5} more` : "");
+    const ahead = answers[0]?.ahead;
+    return [
+      table([["Nodes", "long wrap", ([, all]) => names(all)], ["Reason", "wrap", ([reason]) => reason]],
+        [...nodes].sort(([, a], [, b]) => a[0].localeCompare(b[0])), ([reason]) => reason),
+      ahead && h("p.caption", `Ahead of this task: ${ahead}`),
+    ];
+  }));
+}
+
+/** @param {Task} task */
+function attemptsPanel({ attempts }) {
+  const note = attempts.length > ROWS_MAX && h("span.muted", `Last ${ROWS_MAX} of ${number(attempts.length)}`);
+  return attempts.length > 0 && panel("Attempts", note, table([
+    ["#", "tiny muted", (attempt) => attempt.attempt],
+    ["State", "state", (attempt) => badge(attempt.state)],
+    ["Node", "short wide", (attempt) => attempt.node],
+    ["Started", "short muted wider", (attempt) => when(attempt.started ?? attempt.claimed)],
+    ["Run time", "short wide", runTime],
+    ["Result", "wrap", ({ exit_code: code, reason }) =>
+      [code !== null && `exit ${code}`, reason].filter(Boolean).join(": ")],
+  ], attempts.slice(-ROWS_MAX).reverse(), (attempt) => attempt.token));
+}
+
+/** @param {string} id */
+const taskLink = (id) => h("a.mono", { href: link(`tasks/${id}`) }, shortID(id));
+
+/** @param {Task} task */
+function parentsPanel({ dependencies = [] }) {
+  const unmetFirst = [...dependencies].sort((a, b) => Number(a.met) - Number(b.met));
+  const note = h("span.muted", `${dependencies.filter(({ met }) => met).length} of ${dependencies.length} met`);
+  return dependencies.length > 0 && panel("Dependencies", note, table([
+    ["Task", "short", (parent) => taskLink(parent.task)],
+    ["State", "state", (parent) => parent.state && badge(parent.state)],
+    ["Condition", "", (parent) => `${parent.condition}, ${parent.met ? "met" : "not met"}`],
+  ], unmetFirst.slice(0, ROWS_MAX), (parent) => parent.task));
+}
+
+/**
+ * What the task uses now, or has used.
+ * @param {Task} task
+ */
+function use(task) {
+  const cpu = (/** @type {number} */ seconds) => `${duration(seconds * 1000)} of CPU time`;
+  if (task.usage) return `${cpu(task.usage.cpu_seconds)}, ${bytes(task.usage.memory_peak)} at peak`;
+  if (task.state !== "running" || task.array || !mayRead(task)) return null;
+  /** @type {import("./poll.js").Polled<Stats>} */
+  const { data, error } = poll(`v1/tasks/${task.id}/stats`, 3000, 1000);
+  return data && !error && `${cpu(data.usage.cpu_seconds)}, ${bytes(data.memory)} now`;
+}
+
+/** @param {Task} task */
+function details(task) {
+  const { spec, array, member } = task;
+  const reserves = spec && [
+    spec.cpus && plural(spec.cpus, "core"), spec.memory && bytes(spec.memory), spec.gpus && plural(spec.gpus, "GPU"),
+    ...(spec.resources ?? []),
+  ];
+  return facts([
+    ["Command", h("code.block", { tabindex: 0 }, shorten(commandLine(task.command), COMMAND_LENGTH_MAX))],
+    ["ID", h("span.mono", task.id)],
+    ["Array", member && taskLink(member.array)],
+    ["Entry", member?.entry],
+    ["Members", array && `${number(array.members)} in ${plural(array.chunks, "chunk")}`],
+    ["Failed", array?.failed_indices && shorten(array.failed_indices, 400)],
+    ["Schedule", task.schedule && h("a", { href: link(`schedules/${task.schedule}`) }, task.name)],
+    ["User", userLink(task.submitter)],
+    ["Node", task.node],
+    ["Exit code", task.exit_code !== null && `${task.exit_code}${task.out_of_memory ? " (out of memory)" : ""}`],
+    ["Submitted", fullTime(task.submitted)],
+    ["Started", fullTime(task.started)],
+    ["Ended", task.ended && hasEnded(task) && [fullTime(task.ended), task.unconfirmed && " (not yet confirmed)"]],
+    ["Run time", runTime(task)],
+    ["Reserves", reserves?.filter(Boolean).join(", ")],
+    ["Used", use(task)],
+    ["Image", spec?.image],
+    ["Timeout", spec?.timeout_seconds && duration(spec.timeout_seconds * 1000)],
+    ["Priority", task.priority],
+    ["Restart", task.restart],
+    ["Constraints", spec?.constraints?.join(", ")],
+    ["Labels", labelLinks("tasks", task.labels ?? [])],
+  ]);
+}

@@ -1,0 +1,74 @@
+// The parts of the API's answers that the page reads. Sources/ControlAPI/openapi.json describes them in full.
+
+type Counts = Record<string, number | undefined>;
+type Amount = { cpus: number; memory: number };
+type Access = { role: "read" | "user" | "submit" | "admin"; name?: string };
+
+type Finding = { severity: string; code: string; message: string; remedy?: string | null };
+type Health = { healthy: boolean; summary: string; tolerance: string; findings: Finding[] };
+
+type Drain = { state: string; reason?: string | null; since?: string | null; deadline?: string | null };
+type DrainStatus = Drain & { running: number; unmovable: string[]; waiting_for?: string | null; warnings: string[] };
+type ClusterNode = Amount & {
+  id: string; name: string; address: string; state: string; version: string; labels: string[];
+  eligible: boolean; voter: boolean; leader: boolean; running: number;
+  resources?: Record<string, { used: number; total: number }>;
+  reserved?: Amount; used?: Amount; drain?: Drain;
+};
+type Overview = { node: string; tasks: Counts; queued: number; running: number; nodes: ClusterNode[] };
+
+type Sample = { time_ms: number; queued: number; running: number };
+type QueueHistory = { now_ms: number; interval_seconds: number; samples: Sample[] };
+
+type Span = {
+  task: string; name: string; submitter?: string; node: string; node_id: string; attempt: number; state: string;
+  start_ms: number; end_ms?: number; end_estimated?: boolean; member?: number; members?: number;
+};
+type Timeline = {
+  now_ms: number; since_ms: number; until_ms: number; attempts: Span[];
+  omitted: number; incomplete: boolean; complete_since_ms?: number;
+};
+
+type Share = { submitter?: string; queued: number; running: number; reserved: Amount; share: number };
+type SubmitterUsage = {
+  submitter?: string; tasks: Counts;
+  core_hours: number; cpu_hours: number; memory_gib_hours: number; gpu_hours: number;
+};
+
+type Attempt = {
+  attempt: number; token: string; node: string; state: string; reason: string;
+  exit_code: number | null; claimed: string | null; started: string | null; ended: string | null;
+};
+type Spec = {
+  cpus?: number; memory?: number; gpus?: number; image?: string; resources?: string[]; constraints?: string[];
+  timeout_seconds?: number; unnamed_limits?: string[];
+};
+type Task = {
+  id: string; state: string; command: string[]; name: string | null; labels: string[] | null; reason: string;
+  node: string | null; submitter: string | null; priority: number | null; restart: string; schedule?: string;
+  submitted: string; started: string | null; ended: string | null;
+  exit_code: number | null; out_of_memory: boolean; cancel_requested: boolean; unconfirmed: boolean;
+  attempts: Attempt[]; spec: Spec | null; usage: { cpu_seconds: number; memory_peak: number } | null;
+  waits_for: string | null; waiting?: { reason: string; remedy?: string | null; seconds_left?: number | null };
+  outputs?: { files?: { digest?: string; size_bytes: number; entries: number }; error?: string; lost?: boolean };
+  array?: { members: number; chunks: number; counts: Counts; failed_indices?: string; stop_reason?: string };
+  member?: { array: string; index: number; entry?: string };
+  dependencies?: { task: string; condition: string; state?: string; met: boolean }[];
+};
+type Why = { node: string; reason: string; ahead?: string };
+type Stats = { memory: number; pids: number; usage: { cpu_seconds: number } };
+type MemberMap = {
+  members: number; from: number; to: number; cell_size: number;
+  first: number[]; last: number[]; counts: Record<string, number[] | undefined>;
+};
+type LogFrame = {
+  stream?: string; data?: string; cursor?: string; notice?: string; end?: Task;
+  hasGap?: boolean; isNewAttempt?: boolean; isPast?: boolean;
+};
+type TreeEntry = { name: string; path: string; kind: string; size_bytes?: number; target?: string };
+
+type Run = { due?: string; manual: boolean; state?: string; skipped?: number; task?: Task };
+type Schedule = {
+  id: string; name: string; state: string; cron: string; time_zone: string; overlap: string; command: string[];
+  submitter?: string; submitted: string; next_run?: string; last_run?: Run; waits_for?: string;
+};
