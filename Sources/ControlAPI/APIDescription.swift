@@ -2,14 +2,18 @@ import EmbeddedFiles
 
 /// The description of the HTTP API that the daemon serves.
 package enum APIDescription {
-    /// The property of the schema `Spec` in `openapi.json` that stands for the rows of `TaskOption.all`.
-    private static let placeholder = #""TASK_OPTIONS": {}"#
+    /// The properties of `Spec` and `NewSpec` in `openapi.json` that stand for `TaskOption.all`.
+    private static let placeholders = [
+        #""TASK_OPTIONS": {}"#: TaskOption.all.map(\.schemaProperty),
+        #""REQUEST_OPTIONS": {}"#: TaskOption.all.map(\.requestProperty),
+    ]
 
     /// The document's bytes: JSON in UTF-8, OpenAPI 3.1.
     package static let openAPI: [UInt8] = {
-        let options = TaskOption.all.map(\.schemaProperty).joined(separator: ",\n     ")
         let file = magpie_api_description()
         let template = Array(UnsafeBufferPointer(start: file.bytes, count: file.count))
-        return template.replacing(placeholder.utf8, with: options.utf8)
+        return placeholders.reduce(template) { document, entry in
+            document.replacing(entry.key.utf8, with: entry.value.joined(separator: ",\n     ").utf8)
+        }
     }()
 }

@@ -113,7 +113,8 @@ struct Recording {
                 return sample(schemas[String(name)] ?? [:])
             }
             if let first = (schema["enum"] as? [Any])?.first { return first }
-            if let first = (schema["oneOf"] as? [[String: Any]])?.first { return sample(first) }
+            let choices = schema["oneOf"] ?? (schema["type"] == nil ? schema["anyOf"] : nil)
+            if let first = (choices as? [[String: Any]])?.first { return sample(first) }
             switch schema["type"] as? String ?? (schema["type"] as? [String])?.first {
             case "object":
                 let properties = schema["properties"] as? [String: [String: Any]] ?? [:]

@@ -102,5 +102,6 @@ extension OptionType<ArrayView, ArraySpec> {
     static let array = Self(
         schema: [##""$ref": "#/components/schemas/ArraySpec""##],
         parse: { ArrayView(indices: $0[0]) }, format: { _ in [] },
-        read: { (view) throws(InvalidInput) in try view.array() }, show: { ArrayView($0) })
+        read: { (view) throws(InvalidInput) in try view.array() }, show: { ArrayView($0) }
+    ).accepting("properties", #"{"entries": {"required": ["digest"]}}"#)
 }

@@ -106,10 +106,17 @@ extension OptionType<String, String> {
             let parts = text.split(separator: ":", omittingEmptySubsequences: false)
             return (1...2).contains(parts.count) && parts.allSatisfy { !$0.isEmpty }
                 && text.utf8.count <= 255 && !text.contains(where: \.isWhitespace)
-        }, else: { "\($0) is not USER[:GROUP]; use names or numeric IDs" })
+        }, else: { "\($0) is not USER[:GROUP]; use names or numeric IDs" }
+    ).accepting("maxLength", 255).accepting(pattern: #"^[^:\s]+(:[^:\s]+)?$"#)
+
+    fileprivate static let capability = text.accepting(
+        pattern: "^(\(Capabilities.all.anyCasePattern)|(\("CAP_".anyCasePattern))?("
+            + Capabilities.names.map { String($0.dropFirst(4)).anyCasePattern }
+            .joined(separator: "|") + "))$")
 
     fileprivate static let hostname =
         text.documenting("maxLength", ContainerOptions.hostnameSizeBytesMax)
+        .accepting(pattern: "^[A-Za-z0-9][A-Za-z0-9.-]*$")
         .requiring(isHostname) {
             "\($0) is not a valid host name; use 1 to \(ContainerOptions.hostnameSizeBytesMax) "
                 + "letters, digits, '.' or '-', starting with a letter or digit"
@@ -128,16 +135,20 @@ extension OptionType<String, String> {
 
 extension OptionType<String, Int32> {
     fileprivate static let signal = parsed(Quantities.signal) { "\($0)" }
+        .accepting(component: "SignalName")
 }
 
 extension OptionType<[String], [String]> {
     /// A list in JSON, and one word on the command line; an empty list differs from an absent one.
     fileprivate static let entrypoint = Self(
         schema: list(of: .text).schema, parse: { $0 }, format: { [[$0.joined(separator: " ")]] },
-        read: { $0 == [""] ? [] : $0 }, show: { $0 })
+        read: { $0 == [""] ? [] : $0 }, show: { $0 }
+    ).accepting("maxItems", ContainerOptions.listCountMax)
+        .accepting(
+            "items", #"{"type": "string", "maxLength": \#(ContainerOptions.textSizeBytesMax)}"#)
 
     /// Full names, sorted and without duplicates, or `ALL` alone.
-    fileprivate static let capabilities: Self = list(of: .text).converted(
+    fileprivate static let capabilities: Self = list(of: .capability).converted(
         read: { (texts) throws(InvalidInput) in
             var names: Set<String> = []
             for text in texts {
@@ -151,21 +162,37 @@ extension OptionType<[String], [String]> {
         }, show: { $0 })
 }
 
+extension OptionType<String, TmpfsMount> {
+    fileprivate static let mount = parsed(Quantities.tmpfs) {
+        $0.target + ($0.sizeBytes.map { ":size=\($0)" } ?? "")
+    }
+    .accepting(
+        pattern: #"^/+[^/:][^:]*(:size=\s*\+?[0-9.][^:]*)?$"#,
+        except: #"^/+(proc|sys)([/:]|$)|^[^:]*/\.\.?([/:]|$)"#)
+}
+
+extension OptionType<String, Ulimit> {
+    private static let valuePattern = #"(unlimited|-1|\+?[0-9]+|-0+)"#
+
+    fileprivate static let limit = parsed(Quantities.ulimit) { limit in
+        let values = [limit.soft, limit.hard].map { $0 == .max ? "unlimited" : "\($0)" }
+        return "\(limit.kind.name)=\(values.joined(separator: ":"))"
+    }
+    .accepting(
+        pattern: "^(\(Ulimit.Kind.allCases.map(\.name).joined(separator: "|")))="
+            + "\(valuePattern)(:\(valuePattern))?$")
+}
+
 extension OptionType<[String], [TmpfsMount]> {
-    fileprivate static let tmpfs = list(
-        of: .parsed(Quantities.tmpfs) { $0.target + ($0.sizeBytes.map { ":size=\($0)" } ?? "") }
-    ).requiring(
+    fileprivate static let tmpfs = list(of: .mount)
+        .accepting("maxItems", ContainerOptions.listCountMax)
+        .requiring(
         { $0.count <= ContainerOptions.listCountMax },
         else: { _ in "too many mounts; the limit is \(ContainerOptions.listCountMax)" })
 }
 
 extension OptionType<[String], [Ulimit]> {
-    fileprivate static let ulimits = list(
-        of: .parsed(Quantities.ulimit) { limit in
-            let values = [limit.soft, limit.hard].map { $0 == .max ? "unlimited" : "\($0)" }
-            return "\(limit.kind.name)=\(values.joined(separator: ":"))"
-        }
-    ).requiring(
+    fileprivate static let ulimits = list(of: .limit).accepting("uniqueItems", true).requiring(
         { Set($0.map(\.kind)).count == $0.count },
         else: { _ in "a limit is set more than once" })
 }

@@ -96,6 +96,18 @@ extension OptionType<FilesView, TaskFiles> {
             "program": {"type": "string"}}
             """#,
         ],
+        stricterSchema: [
+            #""type": "object""#, #""additionalProperties": false"#,
+            ##"""
+            "properties": {"inputs": {"anyOf": [{"$ref": "#/components/schemas/Tree"}, \##
+            {"type": "null"}]}, "download": {"type": ["array", "null"], \##
+            "maxItems": \##(TaskFiles.downloadsMax), \##
+            "items": {"$ref": "#/components/schemas/WorkPath"}}, \##
+            "program": {"anyOf": [{"$ref": "#/components/schemas/WorkPath"}, {"type": "null"}]}}
+            """##,
+            #""if": {"required": ["program"], "properties": {"program": {"type": "string"}}}"#,
+            #""then": {"required": ["inputs"], "properties": {"inputs": {"type": "object"}}}"#,
+        ],
         parse: { _ in FilesView() }, format: { _ in [] },
         read: { (view) throws(InvalidInput) in try view.files() }, show: { FilesView($0) })
 }

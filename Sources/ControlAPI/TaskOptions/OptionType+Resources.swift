@@ -5,7 +5,7 @@ extension Quantities {
     package static let resourceCountMax: UInt32 = 1_000_000_000
 
     /// Names that have options of their own, for tasks and for nodes.
-    private static let builtInResources = [
+    fileprivate static let builtInResources = [
         "cpu": "--cpus", "cpus": "--cpus", "mem": "--memory", "memory": "--memory",
         "gpus": "gpu=COUNT",
     ]
@@ -34,9 +34,16 @@ extension Quantities {
     }
 }
 
+extension OptionType<String, String> {
+    fileprivate static let resource = text.accepting(
+        pattern: "^[a-z][a-z0-9_.-]{0,\(ResourceCounts.nameSizeBytesMax - 1)}"
+            + #"[=:](\+?0*([0-9]{1,9}|1000000000)|-0+)$"#,
+        except: "^(\(Quantities.builtInResources.keys.sorted().joined(separator: "|")))[=:]")
+}
+
 extension OptionType<[String], ResourceCounts> {
-    static let resourceCounts: Self = OptionType<[String], [String]>.list(of: .text)
-        .documenting("maxItems", ResourceCounts.countMax)
+    static let resourceCounts: Self = OptionType<[String], [String]>.list(of: .resource)
+        .documenting("maxItems", ResourceCounts.countMax).accepting("uniqueItems", true)
         .converted(
             read: { (texts) throws(InvalidInput) in
                 guard texts.count <= ResourceCounts.countMax else { throw .tooManyResources }

@@ -13,7 +13,8 @@ extension OptionType<String, WallTime> {
                 throw InvalidInput("\(text) is out of range; use the years 1970 to 9999")
             }
             return time
-        }, show: { Quantities.text($0) })
+        }, show: { Quantities.text($0) }
+    ).accepting(component: "StartTime")
 
     private static let endOfYear9999: Int64 = 253_402_300_800_000
 }

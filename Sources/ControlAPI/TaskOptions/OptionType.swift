@@ -6,6 +6,8 @@ import Model
 struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
     /// The members of its JSON schema, as JSON text.
     var schema: [String]
+    /// The same for requests, where they differ.
+    var stricterSchema: [String]?
     /// Appended to the option's text in `--help`.
     var flagNote = ""
     /// Appended to the option's text in the OpenAPI document.
@@ -25,7 +27,8 @@ struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
         show back: @escaping @Sendable (New) -> Value?
     ) -> OptionType<JSON, New> {
         OptionType<JSON, New>(
-            schema: schema, flagNote: flagNote, apiNote: apiNote, parse: parse, format: format,
+            schema: schema, stricterSchema: stricterSchema, flagNote: flagNote, apiNote: apiNote,
+            parse: parse, format: format,
             read: { (json) throws(InvalidInput) in try next(try read(json)) },
             show: { back($0).flatMap(show) })
     }
@@ -40,13 +43,6 @@ struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
                 guard isValid(value) else { throw InvalidInput(problem(value)) }
                 return value
             }, show: { $0 })
-    }
-
-    /// The same type with a bound in its JSON schema, which documents the bound but does not enforce it.
-    func documenting(_ keyword: String, _ bound: Int) -> Self {
-        var type = self
-        type.schema.append(#""\#(keyword)": \#(bound)"#)
-        return type
     }
 }
 
@@ -63,12 +59,16 @@ extension OptionType<String, String> {
         schema: [#""type": "string""#], parse: { $0[0] }, format: { [[$0]] }, read: { $0 },
         show: { $0 })
 
-    static let absolutePath = text.requiring(
+    /// Text of the length that a spec can hold.
+    static let specText = text.accepting("maxLength", TaskSpec.textSizeBytesMax)
+
+    static let absolutePath = specText.accepting(pattern: "^/").requiring(
         { $0.isAbsolutePath }, else: { "\($0) is not an absolute path" })
 
     /// `KEY=VALUE`, where error messages call the left side `key`.
     static func assignment(of key: String) -> Self {
-        text.requiring({ $0.isAssignment }, else: { "\($0) is not \(key)=VALUE" })
+        specText.accepting(pattern: #"^[\s\S]+="#)
+            .requiring({ $0.isAssignment }, else: { "\($0) is not \(key)=VALUE" })
     }
 }
 
@@ -106,6 +106,10 @@ extension OptionType where JSON == [String] {
             schema: [
                 #""type": "array""#, #""items": {\#(element.schema.joined(separator: ", "))}"#,
             ],
+            stricterSchema: [
+                #""type": "array""#,
+                #""items": {\#(element.requestSchema.joined(separator: ", "))}"#,
+            ],
             flagNote: " Repeatable.", parse: { $0 }, format: { $0.map { [$0] } },
             read: { (texts) throws(InvalidInput) in try texts.map(element.read) },
             show: { $0.isEmpty ? nil : $0.compactMap(element.show) })
@@ -125,6 +129,7 @@ extension OptionType<UInt32, UInt32> {
                 return count
             }, format: { [["\($0)"]] }, read: { $0 }, show: { $0 }
         ).requiring({ range.contains($0) }, else: { "\($0) is out of range; \(advice)" })
+        .accepting("minimum", range.lowerBound).accepting("maximum", range.upperBound)
     }
 }
 
@@ -138,14 +143,15 @@ extension OptionType<UInt64, UInt64> {
             format: { [[Quantities.text(bytes: $0)]] }, read: { $0 }, show: { $0 }
         ).requiring(
             { $0 >= minimum },
-            else: { "\($0) bytes is less than the minimum of \(Quantities.text(bytes: minimum))" })
+            else: { "\($0) bytes is less than the minimum of \(Quantities.text(bytes: minimum))" }
+        ).accepting("minimum", minimum).accepting("maximum", UInt64.max)
     }
 }
 
 extension OptionType<Double, Duration> {
     /// Seconds, rounded to milliseconds, with a unit on the command line; `bounds` is the range in words.
     static func duration(
-        in range: some RangeExpression<Double> & Sendable, _ bounds: String
+        in range: ClosedRange<Double>, _ bounds: String
     ) -> Self {
         Self(
             schema: [#""type": "number""#], flagNote: " Takes a duration such as 30s, 1h30m or 7d.",
@@ -157,6 +163,7 @@ extension OptionType<Double, Duration> {
                     throw InvalidInput("\(seconds) seconds is out of range; use \(bounds)")
                 }
                 return .milliseconds(Int64((seconds * 1_000).rounded()))
-            }, show: { $0.seconds })
+            }, show: { $0.seconds }
+        ).accepting("minimum", range.lowerBound).accepting("maximum", range.upperBound)
     }
 }

@@ -117,7 +117,7 @@ package struct SpecView: Hashable, Sendable {
                 + "that the node allows with --allow-volume."),
         TaskOption(
             "environment", .init("env", short: "e", value: "key[=value]"),
-            view: \.environment, spec: \.environment, type: .list(of: .assignment(of: "KEY")),
+            view: \.environment, spec: \.environment, type: .specList(of: .assignment(of: "KEY")),
             help: "Set an environment variable. KEY alone copies its local value.",
             apiHelp: "Environment variables, each as KEY=VALUE."),
         TaskOption(
@@ -127,7 +127,7 @@ package struct SpecView: Hashable, Sendable {
                 + "otherwise the image's, or /)."),
         TaskOption(
             "volumes", .init("volume", short: "v", value: "mount"),
-            view: \.volumes, spec: \.volumes, type: .list(of: .volume),
+            view: \.volumes, spec: \.volumes, type: .specList(of: .volume),
             help: "Mount a directory of the node: HOST:CONTAINER[:ro]. HOST must be under a path "
                 + "that the node allows with --allow-volume."),
         TaskOption(
@@ -158,7 +158,7 @@ package struct SpecView: Hashable, Sendable {
         TaskOption(
             "timeout_seconds", .init("timeout", value: "duration"),
             view: \.timeoutSeconds, spec: \.timeout,
-            type: .duration(in: 0.001..<1e9, "1 millisecond to 30 years"),
+            type: .duration(in: 0.001...1e9.nextDown, "1 millisecond to 30 years"),
             help: "Stop and fail an attempt that runs longer than this (default: no limit)."),
         TaskOption(
             "grace_seconds", .init("grace", value: "duration"),
@@ -166,7 +166,7 @@ package struct SpecView: Hashable, Sendable {
             help: "Time between the stop signal and SIGKILL (default: 10 seconds)."),
         TaskOption(
             "constraints", .init("constraint", value: "label=value"),
-            view: \.constraints, spec: \.constraints, type: .list(of: .assignment(of: "LABEL")),
+            view: \.constraints, spec: \.constraints, type: .specList(of: .assignment(of: "LABEL")),
             help: "Run only on nodes that have this label: LABEL=VALUE."),
         TaskOption(
             "files", nil, view: \.files, spec: \.files, type: .files,
@@ -196,14 +196,24 @@ extension TaskSpec {
     }
 }
 
+extension OptionType where JSON == [String] {
+    /// A list of the length that a spec can hold.
+    fileprivate static func specList<Element>(of element: OptionType<String, Element>) -> Self
+    where Value == [Element] {
+        list(of: element).accepting("maxItems", TaskSpec.listCountMax)
+    }
+}
+
 extension OptionType<String, String> {
     fileprivate static let taskName = text.documenting("maxLength", TaskFilter.nameSizeBytesMax)
+        .accepting(pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]*$")
         .requiring(TaskFilter.isName) {
             "\($0) is not a valid name; use 1 to \(TaskFilter.nameSizeBytesMax) letters, digits, "
                 + "'_', '.' or '-', starting with a letter or digit"
         }
 
     fileprivate static let label = text.documenting("maxLength", TaskFilter.labelSizeBytesMax)
+        .accepting(pattern: #"^[\s\S]+="#, except: #"[\u0000-\u001f\u007f]"#)
         .requiring(TaskFilter.isLabel) {
             "\($0) is not KEY=VALUE of at most \(TaskFilter.labelSizeBytesMax) bytes"
         }
@@ -211,7 +221,7 @@ extension OptionType<String, String> {
 
 extension OptionType<[String], [String]> {
     fileprivate static let labels = list(of: .label)
-        .documenting("maxItems", TaskFilter.labelCountMax)
+        .documenting("maxItems", TaskFilter.labelCountMax).accepting("uniqueItems", true)
         .requiring(
             { $0.count <= TaskFilter.labelCountMax },
             else: { _ in "too many labels; the limit is \(TaskFilter.labelCountMax)" }
@@ -241,7 +251,8 @@ extension OptionType<Double, UInt32> {
                 throw InvalidInput("\(cores) is out of range; use 0.001 to 4096")
             }
             return UInt32((cores * 1_000).rounded())
-        }, show: { Double($0) / 1_000 })
+        }, show: { Double($0) / 1_000 }
+    ).accepting("minimum", 0.001).accepting("maximum", 4_096)
 }
 
 extension OptionType<[String], UnnamedLimits> {
@@ -260,7 +271,8 @@ extension OptionType<String, RootFilesystem> {
                     "\(text) is not a valid image name; use NAME or NAME:TAG, in lower case")
             }
             return .image(name, nil)
-        }, show: { $0.imageName?.description })
+        }, show: { $0.imageName?.description }
+    ).accepting(component: "ImageName")
 
     fileprivate static let directory: Self = OptionType<String, String>.absolutePath
         .converted(read: { .directory($0) }, show: { $0.directoryPath })
@@ -270,8 +282,11 @@ extension OptionType<String, VolumeMount> {
     fileprivate static let volume = parsed(Quantities.volume) {
         "\($0.source):\($0.target)\($0.isReadOnly ? ":ro" : "")"
     }
+    .accepting(pattern: "^/[^:]*:/[^:]+(:r[ow])?$", except: #"^[^:]*/\.\.[/:]"#)
 }
 
 extension OptionType<String, RestartPolicy> {
     fileprivate static let restartPolicy = parsed(Quantities.restart) { Quantities.text($0) }
+        .accepting(
+            pattern: #"^(never|on-node-loss|always|on-failure(:\+?0*([1-9][0-9]{0,5}|1000000))?)$"#)
 }

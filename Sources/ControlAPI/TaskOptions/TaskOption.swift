@@ -1,4 +1,3 @@
-import Foundation
 import Model
 
 /// One option of a task, described once for the HTTP API and the command line.
@@ -45,6 +44,7 @@ package struct TaskOption: Sendable {
 
     private let field: any PartialKeyPath<SpecView> & Sendable
     private let schemaMembers: [String]
+    private let requestMembers: [String]
     private let apiHelp: String
 
     let decode: @Sendable (KeyedDecodingContainer<JSONKey>, inout SpecView) throws -> Void
@@ -72,7 +72,7 @@ package struct TaskOption: Sendable {
         (self.key, self.flag, self.field) = (key, flag, field)
         self.help = help + type.flagNote
         self.apiHelp = (apiHelp ?? help) + type.apiNote
-        schemaMembers = type.schema
+        (schemaMembers, requestMembers) = (type.schema, type.requestSchema)
         parse = { (values, view) throws(InvalidInput) in
             view[keyPath: field] = try type.parse(values)
         }
@@ -116,12 +116,15 @@ package struct TaskOption: Sendable {
     }
 
     /// The option as a member of `properties` in a JSON schema.
-    var schemaProperty: String {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = .withoutEscapingSlashes
-        // Encoding a string cannot fail.
-        let description = String(decoding: (try? encoder.encode(apiHelp)) ?? Data(), as: UTF8.self)
-        let members = schemaMembers + [#""description": \#(description)"#]
+    var schemaProperty: String { property(schemaMembers) }
+
+    /// The same for requests, where `null` counts as absent.
+    var requestProperty: String {
+        property([#""anyOf": [{\#(requestMembers.joined(separator: ", "))}, {"type": "null"}]"#])
+    }
+
+    private func property(_ schema: [String]) -> String {
+        let members = schema + [#""description": \#(apiHelp.jsonLiteral)"#]
         return #""\#(key)": {\#(members.joined(separator: ", "))}"#
     }
 }

@@ -1,0 +1,55 @@
+import Foundation
+
+/// What the OpenAPI document says about an option's values.
+///
+/// These functions enforce nothing. `RequestSchemaTests` checks that they agree with `read`.
+extension OptionType {
+    /// The members of the JSON schema for requests.
+    var requestSchema: [String] { stricterSchema ?? schema }
+
+    /// The same type with a bound, in responses and requests.
+    func documenting(_ keyword: String, _ bound: Int) -> Self {
+        var type = accepting(keyword, bound)
+        type.schema.append(#""\#(keyword)": \#(bound)"#)
+        return type
+    }
+
+    /// The same type with a schema member for requests, whose value is given as JSON.
+    func accepting(_ keyword: String, _ value: some CustomStringConvertible) -> Self {
+        let others = requestSchema.filter { !$0.hasPrefix(#""\#(keyword)":"#) }
+        return accepting(only: others + [#""\#(keyword)": \#(value)"#])
+    }
+
+    /// The same type for requests that match a regular expression, and not a second one.
+    func accepting(pattern: String, except excluded: String? = nil) -> Self {
+        let type = accepting("pattern", pattern.jsonLiteral)
+        return excluded.map { type.accepting("not", #"{"pattern": \#($0.jsonLiteral)}"#) } ?? type
+    }
+
+    /// The same type, for which requests follow a schema in `openapi.json`.
+    func accepting(component name: String) -> Self {
+        accepting(only: [##""$ref": "#/components/schemas/\##(name)""##])
+    }
+
+    /// The same type with another schema for requests.
+    func accepting(only members: [String]) -> Self {
+        var type = self
+        type.stricterSchema = members
+        return type
+    }
+}
+
+extension String {
+    /// The text as a JSON string.
+    var jsonLiteral: String {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .withoutEscapingSlashes
+        // Encoding a string cannot fail.
+        return String(decoding: (try? encoder.encode(self)) ?? Data(), as: UTF8.self)
+    }
+
+    /// A regular expression for this word in any case; JSON Schema has no flag for that.
+    var anyCasePattern: String {
+        map { $0.isLetter ? "[\($0.uppercased())\($0.lowercased())]" : "\($0)" }.joined()
+    }
+}
