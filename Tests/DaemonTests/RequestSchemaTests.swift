@@ -1,0 +1,183 @@
+import ControlAPI
+import Foundation
+import NIOHTTP1
+import Testing
+
+/// The schemas of requests accept what the server accepts, and nothing else.
+@Suite(.timeLimit(.minutes(5))) struct RequestSchemaTests {
+    /// Each row is `TEMPLATE | ACCEPTED | REFUSED`. The values are JSON, and replace the template's `%`.
+    ///
+    /// A line that begins with a method starts the rows of a route, and may give a body around them.
+    /// A template `?NAME` is a query parameter. `<N*TEXT>` repeats a text, and `<N,JSON>` a list's item.
+    private static let table = #"""
+        POST /v1/tasks {"spec":{"command":["x"]},%}
+        "ack":% | "1" "majority" "4294967295" null | "0" "4294967296" "all" 2
+        "id":% | "01A210d7-041f-7055-b9c0-290a894b2396" null | "01a210d7" ""
+        "other":% | | 1 null
+        POST /v1/tasks {%}
+        "spec":% | {"command":[],"image":"x"} {"command":["x",""]} | null {} {"command":[]} {"command":[""]}
+        "spec":{"command":%} | [<4096,"x">] ["<131072*x>"] | [<4097,"x">] ["<131073*x>"] "x"
+        POST /v1/tasks {"spec":{"command":["x"],%}}
+        "other":% | | 1
+        "name":% | "0_.-" "<63*x>" null | "" "-a" "<64*x>" "é"
+        "labels":% | [] ["a="] ["a=<253*x>"] | ["a"] ["=b"] ["a=\t"] ["a=<254*x>"] ["a=","a="] [null]
+        "terminal":% | {"rows":0,"columns":65535} null | {"rows":1} {"rows":-1,"columns":1} {"rows":1,"columns":1,"x":1}
+        "cpus":% | 0.001 4096 | 0.0009 4096.1 "1"
+        "memory":% | 4194304 18446744073709551615 | 4194303 18446744073709551616 4194304.5
+        "pids":% | 4 4194304 | 3 4194305
+        "unnamed_limits":% | ["cpus","pids"] | ["disk"]
+        "image":% | "a" "h.x:5000/a__b/c-d:T_1" "[::1]:1/a" "a@sha256:<64*0>" "<255*a>" | "" "A" "a/" "a:" "a___b" "a:<129*t>" "<256*a>"
+        "rootfs":% | "/" | "a" ""
+        "image":"a","rootfs":% | null | "/"
+        "environment":% | ["a="] | ["a"] ["="]
+        "constraints":% | ["a=b"] | ["a"]
+        "workdir":% | "/" | "" "a"
+        "volumes":% | ["/:/a"] ["/..a:/b:ro"] ["/a:/..:rw"] | ["/a"] ["/a:/"] ["a:/b"] ["/a/..:/b"] ["/a:/b:x"]
+        "restart":% | "always" "on-failure" "on-failure:1000000" | "no" "on-failure:0" "on-failure:1000001"
+        "stdin":true,"restart":% | "never" null | "always"
+        "max_attempts":% | 1 1000000 | 0 1000001
+        "on_partition":% | "wait" null | "stop"
+        "retain_seconds":% | 0 315360000 | -1 315360001
+        "timeout_seconds":% | 0.001 999999999 | 0 1000000000
+        "grace_seconds":% | 0 86400 | -0.1 86401
+        "files":% | {} {"inputs":null} | {"x":1} {"program":"a"} {"inputs":{"size_bytes":0,"entries":0}}
+        "files":{"download":%} | ["..a"] ["<4096*a>"] [<1024,"a">] | [""] ["/a"] ["a/.."] ["\u0000"] ["<4097*a>"] [<1025,"a">]
+        "array":{"indices":%} | "0" "1-9:2,,4%16384" "4294967295" | "" "a" "1:2" "1-2:0" "1%0" "1%16385" "4294967296"
+        "array":{"indices":"1",%} | "chunk":1024 "max_parallel":16384 "max_failures":10000 "chunk":null | "chunk":0 "chunk":1025 "max_parallel":16385 "max_failures":10001 "x":1 "entries":{"size_bytes":1,"entries":1}
+        "array":{"indices":"1"},% | "stdin":false | "stdin":true "restart":"always" "terminal":{"rows":1,"columns":1}
+        "dependencies":[{"task":"TASK",%}] | "condition":"any" "upload":null | "condition":"x" "upload":"/a" "upload":"a","condition":"any" "x":1
+        "gpus":% | 0 1000000000 | -1 1000000001
+        "resources":% | ["a:0"] ["<32*a>=1000000000"] | ["a"] ["A=1"] ["cpu=1"] ["a=1000000001"] ["<33*a>=1"]
+        "priority":% | -1000 1000 | -1001 1001
+        "not_before":% | "1970-01-01T00:00Z" "2030-12-31t23:59:60.5+0100" | "2030-01-01" "2030-01-01T00:00:00" "1969-01-01T00:00Z" "2030-13-01T00:00Z"
+        "user":% | "a:0" "<255*a>" | "" "a:" "a:b:c" "a\tb" "<256*a>"
+        "hostname":% | "A.b-" "<64*a>" | "" "-a" "a_b" "<65*a>"
+        "entrypoint":% | null | []
+        "image":"a","entrypoint":% | [] [""] | "x"
+        "stop_signal":% | "1" "64" "sigint" "RTMIN+30" | "0" "65" "FOO" "RTMAX-31" 9
+        "userns":true,"network":% | "none" | "host" "bridge"
+        "tmpfs":% | ["/a"] ["/process:size=4k"] [<64,"/a">] | ["/"] ["a"] ["/proc/a"] ["/a/.."] ["/a:ro"] [<65,"/a">]
+        "cap_add":% | ["all","Cap_Net_Raw"] | ["FOO"]
+        "ulimits":% | ["nofile=1:unlimited"] ["core=-1"] | ["foo=1"] ["core"] ["core=1:2:3"] ["core=-2"]
+        "shm_size":% | 4096 | 4095
+        "disk":% | 1048576 | 1048575
+        "read_only":% | false null | "true" 1
+        POST /v1/schedules {%}
+        "cron":"@daily","spec":{"command":["x"],%} | "name":"a" | "name":null "name":"a","stdin":true "name":"a","restart":"always" "name":"a","array":{"indices":"1"}
+        "spec":{"command":["x"],"name":"a"},"cron":% | "59\t0-23/2\t31\tjan,12\t7" | "" "@reboot" "60\t*\t*\t*\t*" "*\t*\t0\t*\t*" null
+        "spec":{"command":["x"],"name":"a"},"cron":"@daily",% | "overlap":null "deadline_seconds":10 "time_zone":"UTC" | "overlap":"x" "deadline_seconds":9 "deadline_seconds":1000000001 "time_zone":""
+        POST /v1/tasks/cancel %
+        % | {"names":["z"],"labels":null} {"submitter":""} {"labels":[<1024,"z">]} | {} {"names":[]} {"names":[<1025,"z">]} {"submitter":"<257*z>"}
+        POST /v1/tasks/{id}/retry %
+        % | {} {"ack":null} | {"x":1}
+        POST /v1/tasks/{id}/signal {"signal":%}
+        % | 1 64 | 0 65 "1" null
+        POST /v1/tasks/{id}/exec {"command":%}
+        % | ["x",""] ["x"],"user":null ["x"],"environment":["a="] | [] [""] ["x"],"workdir":"a" ["x"],"user":":" ["x"],"environment":["a"]
+        POST /v1/tasks/{id}/snapshot {"path":%}
+        % | null "" "a/b" "/work/a" | "/etc" "/workers" "a/.." "<256*a>"
+        POST /v1/nodes/{id}/evict %
+        % | {"cascade":false} | {} {"cascade":null}
+        POST /v1/tokens {"lifetime_seconds":%}
+        % | 1 31536000 1,"uses":null 1,"uses":5000000000 | 0 31536001 1,"uses":0
+        POST /v1/api-tokens {"role":%}
+        "read","lifetime_seconds":% | 316224000 1,"name":"_a.b@c" | 0 316224001 1,"name":"-a" 1,"name":"<65*a>"
+        %,"lifetime_seconds":1 | "user" | "root"
+        POST /v1/images/pull %
+        % | | {} {"reference":"A"} {"reference":"a","name":"A"}
+        POST /v1/blobs/missing {"digests":%}
+        % | [] ["sha256:<64*a>"] | ["sha256:<64*A>"]
+        POST /v1/trees {"digest":%}
+        % | | "x","size_bytes":0,"entries":0 "sha256:<64*a>","size_bytes":-1,"entries":0
+        GET /v1/tasks
+        ?limit | 1 1000000 | 0 1000001 "x"
+        ?state | ["lost"] | ["gone"]
+        ?newest | "ended" | "x"
+        ?since | "10m" "1h30m" "1.5" "2026-01-01" "2026-01-01T10:00Z" "1-00:00" | "" "x" "09:00" "2026-03" "5y"
+        GET /v1/tasks/{id}
+        ?wait | 0 | -1 "x"
+        GET /v1/tasks/{id}/logs
+        ?tail | "all" "0" "10000000" | "10000001" "-1" "x"
+        ?stream | "stderr" | "both"
+        ?from | "1.2-0-0" | "0-0" "1-0-0"
+        ?attempt | 4294967295 | 4294967296 -1
+        ?timestamps | true | 1
+        GET /v1/usage
+        ?until | "1d" | "x"
+        GET /v1/images/lookup
+        ?name | "a:b" | "" "A"
+        GET /v1/cron
+        ?cron | "@daily" | "" "x"
+        """#
+
+    @Test func `schema and server agree on boundary values`() async throws {
+        try await TestAPI.run { api in
+            let schemas = try JSONSchema()
+            let task = try await api.submit().value(SubmitReply.self).task.id
+            var route: [String] = []
+            for line in Self.table.replacing("TASK", with: task).split(separator: "\n") {
+                let cells = line.split(separator: "|").map {
+                    $0.split(separator: " ").map(String.init)
+                }
+                guard cells.count == 3 else {
+                    route = cells[0]
+                    continue
+                }
+                for (values, isValid) in [(cells[1], true), (cells[2], false)] {
+                    for value in values {
+                        let (bySchema, answer) = try await Self.verdicts(
+                            route, cells[0][0], Self.expanded(value), task, api, schemas)
+                        guard bySchema != isValid || (answer.status != 400) != isValid else {
+                            continue
+                        }
+                        Issue.record(
+                            """
+                            \(route[1]) \(cells[0][0]) with \(value): the schema \
+                            \(bySchema ? "accepts" : "refuses") it, and the server answers \
+                            \(answer.status) \(answer.error?.message.prefix(200) ?? "")
+                            """)
+                    }
+                }
+            }
+        }
+    }
+
+    @Test func `every schema of a request body refuses unknown fields`() throws {
+        let schemas = try JSONSchema()
+        let bodies = schemas.document["paths"].members.values.flatMap(\.members.values)
+            .map { $0["requestBody", "content", "application/json", "schema"] }.filter {
+                $0 != .null
+            }
+        let open = bodies.filter { schemas.resolved($0)["additionalProperties"] != .flag(false) }
+        #expect(bodies.count > 15 && open.isEmpty, "\(open)")
+    }
+
+    private static func verdicts(
+        _ route: [String], _ template: String, _ value: String, _ task: String, _ api: TestAPI,
+        _ schemas: JSONSchema
+    ) async throws -> (Bool, TestAPI.Answer) {
+        let operation = schemas.document["paths", route[1], route[0].lowercased()]
+        // No node has a task's ID, so none is evicted.
+        let path = route[1].replacing("{id}", with: task)
+        guard template.hasPrefix("?") else {
+            let body = route[2].replacing("%", with: template).replacing("%", with: value)
+            let schema = operation["requestBody", "content", "application/json", "schema"]
+            return (
+                schemas.allows(try JSONValue(body), schema), try await api.ask(.POST, path, body)
+            )
+        }
+        let parameter = operation["parameters"].items.first { "?" + $0["name"].string == template }
+        let text = value.filter { !#"["]"#.contains($0) }
+        return (
+            schemas.allows(try JSONValue(value), parameter?["schema"] ?? .null),
+            try await api.ask(.GET, "\(path)\(template)=\(text)")
+        )
+    }
+
+    private static func expanded(_ value: String) -> String {
+        guard let match = value.firstMatch(of: /<(\d+)([*,])([^<>]*)>/) else { return value }
+        let parts = Array(repeating: match.3, count: Int(match.1) ?? 0)
+        let inner = parts.joined(separator: match.2 == "," ? "," : "")
+        return value.replacingCharacters(in: match.range, with: inner)
+    }
+}
