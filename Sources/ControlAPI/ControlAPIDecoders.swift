@@ -28,6 +28,7 @@ package enum ControlAPIDecoders {
         json(ExecSessionFrame.self),
         json(ErrorBody.self),
         json(ErrorBody.Content.self),
+        json(EventGap.self),
         json(EvictRequest.self),
         json(EvictionView.self),
         json(ExecRequest.self) { _ = try? $0.program() },

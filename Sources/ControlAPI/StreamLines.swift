@@ -57,23 +57,3 @@ package struct FrameLines<Frame: Decodable> {
         }
     }
 }
-
-/// Splits a stream of server-sent events, of which each has its data on one line.
-///
-/// Source: HTML Living Standard, "Server-sent events".
-package struct EventLines: Sendable {
-    private var lines = LineSplitter()
-    private static let prefix = Data("data: ".utf8)
-
-    /// Begins at the first byte of a stream.
-    package init() {}
-
-    /// Takes in what came next; returns the data of the events that are whole now.
-    ///
-    /// - Throws: `LineFailure` when a line is too long.
-    package mutating func take(_ bytes: some Sequence<UInt8>) throws(LineFailure) -> [Data] {
-        try lines.take(bytes).filter { $0.starts(with: EventLines.prefix) }.map { line in
-            Data(line.dropFirst(EventLines.prefix.count))
-        }
-    }
-}

@@ -20,6 +20,11 @@ package final class DurableStore: @unchecked Sendable {
     /// Whether a commit is to come that nobody waits for.
     private var isPlanned = false
     private let done: Done
+    /// Guarded by the lock.
+    private var commitTimes = DurationHistogram(bounds: DurationHistogram.shortBounds)
+
+    /// How long each transaction took to reach the disk.
+    package var syncTimes: DurationHistogram { lock.withLock { commitTimes } }
 
     /// Told in order which writes are on disk, or why they are not.
     package typealias Done = @Sendable (WriteQueue.Answer) -> Void
@@ -145,7 +150,9 @@ package final class DurableStore: @unchecked Sendable {
             case nil: return
             case .tell(let answer): done(answer)
             case .perform(let batch):
+                let begin = ContinuousClock.now
                 let error = attempt(batch)
+                lock.withLock { commitTimes.add(.now - begin) }
                 done(lock.withLock { writes.finish(error) })
             }
         }

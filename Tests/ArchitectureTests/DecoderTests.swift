@@ -58,6 +58,7 @@ import Testing
     /// Files that take bytes apart, and the decoder that does it; empty where only this node's own
     /// programs have written what is read.
     private static let covered: [String: String] = [
+        "Client/ClusterEvents": "EventGap.self",
         "Client/Connection": "SubmitReply.self",
         "Client/EventsCommand": "ControlAPI.EventLines",
         "Client/Login": "",

@@ -1,5 +1,8 @@
 import AsyncHTTPClient
+import ControlAPI
+import Foundation
 import NIOCore
+import NIOHTTP1
 import Synchronization
 import Testing
 
@@ -23,6 +26,28 @@ import Testing
         func makeAsyncIterator() -> Iterator { Iterator(source: self) }
     }
 
+    @Test func `the cluster's events resume after a break, and a gap is reported`() async throws {
+        let answers = [
+            "id: a\nevent: task\ndata: 1\n\nid: b\nevent: task\ndata: cut", ": \nid: c\n\n",
+            "id: d\nevent: gap\ndata:{\"reason\":\"r\",\"message\":\"why\"}\n\nid: e\ndata: 2\n\n",
+        ]
+        try await FakeNode.run { _, number in
+            number < answers.count ? .whole(200, answers[number]) : .end
+        } _: { node, connection in
+            var (taken, notices) = ([String](), [String]())
+            let events = ClusterEvents(connection: connection, absenceMax: .zero) {
+                notices.append($0)
+            }
+            await #expect(throws: Unreachable.self) {
+                try await events.follow { taken.append(String(decoding: $0, as: UTF8.self)) }
+            }
+            #expect(taken == ["1", "2"])
+            #expect(
+                node.requests.map { $0.headers["last-event-id"].first } == [nil, "a", "c", "e"])
+            #expect(notices.filter { $0.contains("missing") }.map { $0.contains("why") } == [true])
+        }
+    }
+
     @Test func `events are read no faster than they are taken`() async throws {
         let source = Endless()
         let body = HTTPClientResponse.Body.stream(source)
@@ -30,7 +55,7 @@ import Testing
         var taken: [String] = []
         for _ in 0..<3 {
             guard let event = try await events.next() else { break }
-            taken.append(String(decoding: event, as: UTF8.self))
+            taken.append(String(decoding: event.data, as: UTF8.self))
         }
         #expect(taken == ["1", "2", "1"])
         #expect(source.count.withLock { $0 } == 2)

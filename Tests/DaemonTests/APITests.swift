@@ -6,6 +6,7 @@ import HTTPTypes
 import NIOCore
 import NIOHTTP1
 import Model
+import NIOPosix
 import Testing
 
 @testable import Daemon
@@ -243,15 +244,18 @@ import Testing
             let text = "01a210d7-041f-7055-b9c0-290a894b2396"
             let id = try #require(TaskID(text))
             _ = try await api.submit(text)
-            // Of all changes only the regular sign of life arrives.
-            let (changes, feed) = AsyncStream<NodeDriver.ClusterEvent>.makeStream()
+            // The reader has a feed of its own, in which it finds only a keep-alive.
+            let loop = MultiThreadedEventLoopGroup.singleton.next()
+            let feed = ChangeFeed(loop: loop)
+            let reader = try await loop.submit { try EventReader(feed, on: loop, after: nil) }.get()
             var states: [String] = []
-            try await APIServer.follow(id, changes, api.driver) { change in
-                if case .task(let task) = change { states.append(task.state.rawValue) }
-                if case .task = change, states.count == 1 {
-                    _ = try await api.ask(.POST, "/v1/tasks/\(text)/cancel")
-                }
-                feed.yield(.nothing)
+            try await APIServer.follow(id, reader, api.driver, isResumed: false) { event in
+                guard case .task(let task) = event.content else { return }
+                states.append(task.state.rawValue)
+                guard states.count == 1 else { return }
+                _ = try await api.ask(.POST, "/v1/tasks/\(text)/cancel")
+                _ = try await api.driver.task(id, waitAtMost: .seconds(60)) { $0.isFinal }
+                try await loop.submit { feed.keepAlive() }.get()
             }
             #expect(states == ["queued", "canceled"])
         }
@@ -307,7 +311,8 @@ import Testing
                     #expect(families.insert(current).inserted, "\(current) is torn apart")
                 } else if !line.hasPrefix("#") {
                     let name = line.prefix { $0 != "{" && $0 != " " }
-                    #expect(name == current, "\(line)")
+                    let suffix = name.trimmingPrefix(current)
+                    #expect(["", "_bucket", "_sum", "_count"].contains(suffix), "\(line)")
                     #expect(Double(line.split(separator: " ").last ?? "") != nil, "\(line)")
                 }
             }
@@ -389,9 +394,9 @@ import Testing
 @Suite(.timeLimit(.minutes(5))) struct PrometheusTextTests {
     @Test func `samples of a family stand together, and labels are escaped`() {
         var text = PrometheusText()
-        text.add("a", .counter, help: "A.", labels: [("x", "1\"\\\n")], value: 1)
-        text.add("b", .gauge, help: "B.", value: 0.5)
-        text.add("a", .counter, help: "A.", value: 2)
+        text.counter("a", "A.", [("x", "1\"\\\n")], 1)
+        text.gauge("b", "B.", [], 0.5)
+        text.counter("a", "A.", [], 2)
         #expect(
             text.text == """
                 # HELP a A.

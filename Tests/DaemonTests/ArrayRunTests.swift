@@ -131,7 +131,7 @@ struct ArrayRunTests {
             var tasks: [TaskView] = []
             for try await piece in events {
                 tasks += try lines.take(piece.readableBytesView)
-                    .compactMap { try? JSONDecoder().decode(TaskView.self, from: $0) }
+                    .compactMap { try? JSONDecoder().decode(TaskView.self, from: $0.data) }
                 if tasks.contains(where: { $0.id == silent && $0.isTerminal && !$0.unconfirmed }) {
                     break
                 }

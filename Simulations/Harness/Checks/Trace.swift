@@ -217,6 +217,7 @@ package struct Trace {
         case .lockLeader(let leader): (leader?.value.low ?? 0) ^ 58
         case .votersChanged(let voters): UInt64(voters.count) << 8 | 60
         case .notice: 61
+        case .stageEnded(_, let id, let time): id.task.value.low ^ UInt64(time.nanoseconds) ^ 62
         }
     }
 }

@@ -25,6 +25,14 @@ extension World {
         case .taskChanged(let task):
             noteRun(task, on: machine)
             if !isStudy { checkChange(of: task, on: machine) }
+        case .stageEnded(let stage, let id, _):
+            // Sums over nodes would count it twice.
+            if !isStudy,
+                machine.stageLives[stage, default: [:]].updateValue(machine.life, forKey: id)
+                    == machine.life
+            {
+                checker.fail("\(machine.name) measured the stage \(stage) of \(id) twice", at: now)
+            }
         case .leaseLapsed:
             counts.lapses += 1
         case .lockLeader(let leader):

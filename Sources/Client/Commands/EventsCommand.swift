@@ -14,7 +14,9 @@ struct EventsCommand: AsyncParsableCommand {
             token, and its result. Timestamps come from each node's own clock.
 
             Without an ID, streams changes to all tasks and nodes until interrupted. With \
-            --name, --label, --mine or --submitter, streams only changes to the selected tasks.
+            --name, --label, --mine or --submitter, streams only changes to the selected tasks. \
+            After a broken connection it resumes, and reports on standard error if events are \
+            missing. It exits with 1 if the node stays away for a minute.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -55,9 +57,9 @@ struct EventsCommand: AsyncParsableCommand {
                 let events = try await stream(connection, APIPaths.task(id) + "/events")
                 defer { lastSign = .now }
                 for try await event in events {
-                    guard let task = try? JSONDecoder().decode(TaskView.self, from: event) else {
-                        continue
-                    }
+                    // After a gap comes the task's state, which has its whole history.
+                    guard let task = try? JSONDecoder().decode(TaskView.self, from: event.data)
+                    else { continue }
                     try show(TaskEvent.history(of: task), except: &shown)
                     if task.isTerminal, !task.unconfirmed { return }
                 }
@@ -82,12 +84,12 @@ struct EventsCommand: AsyncParsableCommand {
 
     private func followCluster(_ connection: Connection) async throws {
         let submitter = try await selector.owner.name(on: connection)
-        for try await data in try await stream(connection, APIPaths.events) {
+        try await ClusterEvents(connection: connection).follow { data in
             let task = try? JSONDecoder().decode(TaskView.self, from: data)
             if selector.isGiven {
                 guard let task, submitter == nil || task.submitter == submitter,
                     selector.choice.contains(name: task.name, labels: task.labels ?? [])
-                else { continue }
+                else { return }
             }
             switch output {
             case .json: try Output.line(JSONText(data), isFollowed: true)
@@ -101,8 +103,6 @@ struct EventsCommand: AsyncParsableCommand {
                 }
             }
         }
-        throw ClientFailure(
-            "the node at \(connection.name) is shutting down; later events are not " + "shown")
     }
 
     private func stream(_ connection: Connection, _ path: String) async throws -> EventData {

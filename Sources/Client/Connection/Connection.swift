@@ -25,6 +25,8 @@ struct Connection: Sendable {
     static let answerWait: TimeAmount = .seconds(20)
     /// How long a node may be silent in an answer without end before it counts as gone.
     var silenceMax: Duration = .seconds(60)
+    /// The event after which event streams resume.
+    var lastEventID: String?
 
     /// Names the node, and finds out how to speak to it; a login that is given counts instead of
     /// what the user's store says.
@@ -291,6 +293,9 @@ struct Connection: Sendable {
         var request = HTTPClientRequest(url: base + path)
         request.method = method
         if let accept { request.headers.add(name: "accept", value: accept) }
+        if let lastEventID {
+            request.headers.add(name: EventLines.resumeHeader, value: lastEventID)
+        }
         if let body {
             request.headers.add(name: "content-type", value: contentType)
             request.body = body

@@ -1,11 +1,10 @@
 import AsyncHTTPClient
 import ControlAPI
-import Foundation
 import NIOCore
 
-/// The data of server-sent events; the node is read no faster than they are taken.
+/// Server-sent events; the node is read no faster than they are taken.
 struct EventData: AsyncSequence {
-    typealias Element = Data
+    typealias Element = StreamEvent
 
     let body: HTTPClientResponse.Body
     /// How people would name the node.
@@ -18,7 +17,10 @@ struct EventData: AsyncSequence {
         let node: String
         private var lines = EventLines()
         /// What has come and was not taken yet, the next one last.
-        private var waiting: [Data] = []
+        private var waiting: [StreamEvent] = []
+
+        /// The ID to resume after, once `next` has thrown or returned `nil`.
+        var lastID: String? { lines.lastID }
 
         init(body: HTTPClientResponse.Body.AsyncIterator, node: String) {
             self.body = body
@@ -26,7 +28,7 @@ struct EventData: AsyncSequence {
         }
 
         /// - Throws: `Unreachable` when the connection breaks.
-        mutating func next() async throws -> Data? {
+        mutating func next() async throws -> StreamEvent? {
             do {
                 while waiting.isEmpty {
                     guard let chunk = try await body.next() else { return nil }

@@ -185,7 +185,7 @@ struct AttemptReport {
     /// When the program ended, for display; this may be long before the node heard of it.
     ///
     /// A node that was frozen wakes up to containers that its guard killed long ago.
-    private var endTime: WallTime {
+    var endTime: WallTime {
         let latest = context.wallTime
         var end = min(allocation.ended ?? latest, latest)
         if allocation.isLeaseBound, let deadline = context.guardDeadline {

@@ -205,7 +205,8 @@ struct ContainerSupervisor: Sendable {
                 .neverRan(reason: AttemptReason.devicesInUse, backoff: RestartBackoff.delayMin)
             return [add(allocation), markEnded(allocation)] + ending.actions
         }
-        let actions = [add(allocation)] + AttemptReport(allocation, context).claimed()
+        let waited = StageTimes.queued(allocation, table)
+        let actions = [add(allocation)] + waited + AttemptReport(allocation, context).claimed()
         let requests = waits.add(claim.id, for: allocation.spec, context.storedTrees)
         return actions + (requests.isEmpty ? create(claim.id, at: context.now) : requests)
     }
@@ -261,6 +262,7 @@ struct ContainerSupervisor: Sendable {
         allocations[id] = allocation
         var actions: [Action] = starting.signals.map { .container(id, .signal($0)) }
         actions += AttemptReport(allocation, context).running()
+        actions += StageTimes.started(allocation, context)
         if let timeout = allocation.spec.timeout {
             actions.append(.timer(.supervisor(.timedOut(id)), due: context.now + timeout))
         }
@@ -385,13 +387,13 @@ struct ContainerSupervisor: Sendable {
         _ table: TableReplica
     ) -> [Action] {
         var allocation = allocation
-        let released = markEnded(allocation)
+        let released = [markEnded(allocation)] + StageTimes.ended(allocation, context, table)
         if allocation.endCause == .forfeited {
             allocations[allocation.id] = nil
         } else if allocation.exitedBeforeDecision(by: context.clock) {
             allocation.endCause = nil
         }
-        return [released] + endings.begin(allocation, exit, failure: failure, context, table)
+        return released + endings.begin(allocation, exit, failure: failure, context, table)
     }
 
     private mutating func vanished(
@@ -402,7 +404,8 @@ struct ContainerSupervisor: Sendable {
         let report = AttemptReport(allocation, context)
         if allocation.endCause == .forfeited { allocations[id] = nil }
         guard allocation.endCause == nil, allocation.phase == .creating else {
-            return report.vanished(reason: reason).actions
+            return StageTimes.ended(allocation, context, table)
+                + report.vanished(reason: reason).actions
         }
         let backoff = RestartBackoff.delay(afterFailedCreation: id.token, of: table.record(id.task))
         let actions = report.neverRan(reason: reason, backoff: backoff).actions

@@ -89,7 +89,7 @@ extension Node {
         let actions = scheduler.granted(
             claim, session, count, record, membership, isUsable: isUsable,
             failure: failure)
-        perform(actions, at: now, emit: emit)
+        perform(scheduler.timeGrant(of: claim, at: now) + actions, at: now, emit: emit)
     }
 
     private mutating func denied(

@@ -61,6 +61,8 @@ struct Scheduler: Sendable {
     private var expiredUpTo: [NodeID: FencingToken] = [:]
     /// No task waits for a node's claims up to this token, because an operator forgot the node.
     private var forgottenUpTo: [NodeID: FencingToken] = [:]
+    /// When each claim that the lock has not answered yet was requested.
+    private var requestTimes: [TaskID: Instant] = [:]
 
     init(node: NodeID, configuration: NodeConfiguration) {
         self.node = node
@@ -218,12 +220,19 @@ struct Scheduler: Sendable {
                 continue
             }
             stealer.ask(for: choice)
+            requestTimes[record.id] = now
             round.batch.append(
                 AcquireRequest(
                     task: record.id, birth: record.birth, restart: record.spec.restart,
                     attemptsMax: record.spec.attemptsMax, onPartition: record.spec.onPartition))
         }
         return nil
+    }
+
+    /// Measures how long the lock took to grant a claim.
+    mutating func timeGrant(of id: ContainerID, at now: Instant) -> [Action] {
+        guard let requested = requestTimes.removeValue(forKey: id.task) else { return [] }
+        return StageTimes.report(.claim, of: id, now - requested)
     }
 
     /// The lock granted a claim: the task is run, closed, or released again.
@@ -261,7 +270,10 @@ struct Scheduler: Sendable {
     }
 
     /// The lock denied a claim: what was reserved for it is free.
-    mutating func denied(_ task: TaskID) { stealer.answered(task) }
+    mutating func denied(_ task: TaskID) {
+        stealer.answered(task)
+        requestTimes[task] = nil
+    }
 
     /// Sets when a denied claim is tried again.
     mutating func scheduleRetry(
@@ -289,7 +301,7 @@ struct Scheduler: Sendable {
 
     /// The session is over, so the lock will not answer the outstanding claims.
     mutating func abandonClaims() {
-        for task in stealer.askedTasks { stealer.answered(task) }
+        for task in stealer.askedTasks { denied(task) }
     }
 
     // MARK: Queries

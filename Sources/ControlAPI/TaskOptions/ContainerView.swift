@@ -187,8 +187,8 @@ extension OptionType<[String], [TmpfsMount]> {
     fileprivate static let tmpfs = list(of: .mount)
         .accepting("maxItems", ContainerOptions.listCountMax)
         .requiring(
-        { $0.count <= ContainerOptions.listCountMax },
-        else: { _ in "too many mounts; the limit is \(ContainerOptions.listCountMax)" })
+            { $0.count <= ContainerOptions.listCountMax },
+            else: { _ in "too many mounts; the limit is \(ContainerOptions.listCountMax)" })
 }
 
 extension OptionType<[String], [Ulimit]> {

@@ -41,7 +41,7 @@ extension OptionType {
 
 extension String {
     /// The text as a JSON string.
-    var jsonLiteral: String {
+    package var jsonLiteral: String {
         let encoder = JSONEncoder()
         encoder.outputFormatting = .withoutEscapingSlashes
         // Encoding a string cannot fail.

@@ -129,7 +129,7 @@ extension OptionType<UInt32, UInt32> {
                 return count
             }, format: { [["\($0)"]] }, read: { $0 }, show: { $0 }
         ).requiring({ range.contains($0) }, else: { "\($0) is out of range; \(advice)" })
-        .accepting("minimum", range.lowerBound).accepting("maximum", range.upperBound)
+            .accepting("minimum", range.lowerBound).accepting("maximum", range.upperBound)
     }
 }
 

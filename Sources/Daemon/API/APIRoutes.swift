@@ -56,8 +56,8 @@ extension APIServer {
             try await server.stats(id)
         },
         APIRoute(.get, APIPaths.task("{id}") + "/logs", .readOwnTask) { try await $0.logs($1, $2) },
-        APIRoute(.get, APIPaths.task("{id}") + "/events", .everyRole) { server, _, id in
-            try await server.events(of: id)
+        APIRoute(.get, APIPaths.task("{id}") + "/events", .everyRole) {
+            try await $0.events($1, of: $2)
         },
         APIRoute(.post, APIPaths.task("{id}") + "/cancel", .changeOwnTask) { server, _, id in
             try await server.cancel(id)
@@ -117,7 +117,9 @@ extension APIServer {
         APIRoute(.get, APIPaths.usage, .everyRole) { server, request, _ in
             try await server.usage(request)
         },
-        APIRoute(.get, APIPaths.events, .everyRole) { server, _, _ in try await server.events() },
+        APIRoute(.get, APIPaths.events, .everyRole) { server, request, _ in
+            try await server.events(request)
+        },
     ]
 
     private static let operatorRoutes = [

@@ -1,4 +1,5 @@
 import ControlAPI
+import Logging
 
 /// One line of the audit log: the word `audit`, then `KEY=VALUE` fields in a fixed order.
 struct AuditLine {
@@ -12,6 +13,16 @@ struct AuditLine {
 
     init(_ fields: [Field]) {
         for case (let key, let value?) in fields { text += " \(key)=\(AuditLine.quoted(value))" }
+    }
+
+    /// The same fields for a structured log, which needs no quotes.
+    static func metadata(_ fields: [Field]) -> Logger.Metadata {
+        var metadata: Logger.Metadata = ["message": "audit"]
+        for case (let key, let value?) in fields {
+            let kept = String(value.unicodeScalars.prefix(valueLengthMax))
+            metadata[key] = .string(kept.utf8.count < value.utf8.count ? kept + "…" : kept)
+        }
+        return metadata
     }
 
     /// A value that can pass neither for another field nor for another line, even in a search.

@@ -20,7 +20,11 @@ final class AuditLog: Sendable {
         self.logger = logger
     }
 
-    func write(_ fields: [AuditLine.Field]) { logger.info("\(AuditLine(fields).text)") }
+    func write(_ fields: [AuditLine.Field]) {
+        logger.info(
+            "\(AuditLine(fields).text)",
+            metadata: [JSONLogHandler.fieldsKey: .dictionary(AuditLine.metadata(fields))])
+    }
 
     /// Writes a line about an unknown caller, within the limit; the next line counts those left out.
     func write(anonymous fields: [AuditLine.Field], at now: Instant = NodeDriver.now) {

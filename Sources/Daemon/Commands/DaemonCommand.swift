@@ -49,7 +49,12 @@ struct DaemonCommand: AsyncParsableCommand {
         } catch {
             let code = exitCode(for: error)
             guard !code.isSuccess, !(error is ExitCode) else { exit(withError: error) }
-            StandardError.line(fullMessage(for: error))
+            let output = LogOutput(guessingFromArguments: Array(CommandLine.arguments.dropFirst()))
+            if let output, output.format == .json {
+                output.reportFailure(message(for: error))
+            } else {
+                StandardError.line(fullMessage(for: error))
+            }
             Glibc.exit(code.rawValue)
         }
     }

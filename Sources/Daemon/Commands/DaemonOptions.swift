@@ -177,6 +177,13 @@ struct DaemonOptions: ParsableArguments {
         completion: .list(["trace", "debug", "info", "warning", "error"]))
     var logLevel: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "Log format: text, or json for one object per line (default: text).",
+            valueName: "format"),
+        completion: .list(["text", "json"]))
+    var logFormat: String?
+
     @Flag(help: "Run no tasks on this node. No container runtime is needed.")
     var noTasks = false
 
@@ -212,7 +219,7 @@ struct DaemonOptions: ParsableArguments {
             ("allow-host-network", [allowHostNetwork ? "true" : nil]),
             ("runtime", [runtime]), ("retain", [retain]),
             ("log-max", [logMax]), ("image-max", [imageMax]), ("files-max", [filesMax]),
-            ("log-level", [logLevel]),
+            ("log-level", [logLevel]), ("log-format", [logFormat]),
             ("default-registry", [defaultRegistry]), ("no-tasks", [noTasks ? "true" : nil]),
         ]
         var given: [String: [String]] = [:]

@@ -1,4 +1,5 @@
 import ArgumentParser
+import NodeIO
 
 /// `daemon start`: bootstraps a cluster in an empty data directory, or restarts an existing node.
 struct StartCommand: AsyncParsableCommand {
@@ -78,8 +79,16 @@ struct StartArguments: Equatable {
 
     /// Merges in the environment and the configuration files, and runs the node until it stops.
     func run() async throws {
-        let settings = try DaemonSettings(given: given)
-        let join = seeds.map { Daemon.Join(seeds: $0, token: settings.token) }
-        try await Daemon.run(settings, joining: join)
+        var output: LogOutput?
+        do {
+            let settings = try DaemonSettings(given: given)
+            output = settings.logOutput
+            let join = seeds.map { Daemon.Join(seeds: $0, token: settings.token) }
+            try await Daemon.run(settings, joining: join)
+        } catch {
+            (output ?? LogOutput(guessingFrom: given))
+                .reportFailure((error as? StartFailure)?.message ?? "\(error)")
+            throw ExitCode.failure
+        }
     }
 }

@@ -6,26 +6,40 @@ import NIOCore
 ///
 /// Everything happens on the driver's event loop.
 final class ChangeFeed: @unchecked Sendable {
-    typealias Follower = AsyncStream<NodeDriver.ClusterEvent>.Continuation
+    /// The recent changes, from which event streams read.
+    private(set) var buffer = EventBuffer()
+    /// How many keep-alives were due so far.
+    private(set) var keepAliveCount = 0
 
     private let loop: any EventLoop
     private var watchers: [TaskID: [UInt64: EventLoopPromise<Void>]] = [:]
-    private var followers: [UInt64: Follower] = [:]
+    private var followers: [UInt64: AsyncStream<Void>.Continuation] = [:]
+    /// For how many more keep-alive intervals changes are kept without a follower.
+    private var lingerCount = 0
     /// The arrays that were announced a moment ago, each with the announcement that waits, if any.
     private var paced: [TaskID: (() -> Void)?] = [:]
     private var lastNumber: UInt64 = 0
 
     /// The least time between two announcements of a running array, which may change with each chunk.
     private static let arrayInterval: TimeAmount = .milliseconds(200)
+    /// How many event streams are open at a time.
+    static let followersMax = 1_024
+    /// For how many keep-alive intervals after the last stream has closed it can resume: 5 minutes.
+    ///
+    /// After that, changes are not described, so a node that nobody follows pays nothing for them.
+    static let lingerCountMax = 30
 
     init(loop: any EventLoop) {
         self.loop = loop
     }
 
+    /// Makes event IDs name this node; call it before the first change.
+    func start(node: NodeID) { buffer = EventBuffer(node: "\(node)") }
+
     var followerCount: Int { followers.count }
 
     /// Whether anybody would learn of a change.
-    var hasListeners: Bool { !watchers.isEmpty || !followers.isEmpty }
+    var hasListeners: Bool { !watchers.isEmpty || lingerCount > 0 }
 
     /// Completes when one of some tasks changes, or the time is up.
     func watch(_ ids: [TaskID], atMost limit: Duration) -> EventLoopFuture<Void> {
@@ -44,14 +58,22 @@ final class ChangeFeed: @unchecked Sendable {
         return promise.futureResult
     }
 
-    /// Gives a stream all changes until it ends.
-    func add(_ follower: Follower) {
+    /// Returns a stream that has an element after each change, until the node stops.
+    ///
+    /// - Throws: `Refusal` when there are too many followers.
+    func addFollower() throws -> AsyncStream<Void> {
+        guard followers.count < ChangeFeed.followersMax else {
+            throw Refusal(.overloaded, "too many open event streams; try again later")
+        }
+        let (stream, follower) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+        lingerCount = ChangeFeed.lingerCountMax
         lastNumber += 1
         let number = lastNumber
         followers[number] = follower
         follower.onTermination = { [self] _ in
             loop.execute { [self] in followers[number] = nil }
         }
+        return stream
     }
 
     /// Wakes those who wait for a task.
@@ -75,10 +97,23 @@ final class ChangeFeed: @unchecked Sendable {
         announce()
     }
 
-    /// Tells all followers of a change, which is described only if there are any.
-    func publish(_ describe: () -> NodeDriver.ClusterEvent?) {
-        guard !followers.isEmpty, let event = describe() else { return }
-        for follower in followers.values { follower.yield(event) }
+    /// Tells all followers of a change, which is described only if somebody may read it.
+    func publish(_ describe: () -> EventBuffer.Content?) {
+        guard lingerCount > 0 else { return buffer.skip() }
+        guard let event = describe() else { return }
+        buffer.append(event)
+        for follower in followers.values { follower.yield() }
+    }
+
+    /// Notes a change for which there are no listeners.
+    func skip() { buffer.skip() }
+
+    /// Has each stream send a keep-alive; call it every `APIPaths.silenceMax`.
+    func keepAlive() {
+        keepAliveCount += 1
+        lingerCount = followers.isEmpty ? max(lingerCount - 1, 0) : ChangeFeed.lingerCountMax
+        if lingerCount == 0 { buffer.removeAll() }
+        for follower in followers.values { follower.yield() }
     }
 
     /// Fails all watchers, and ends all streams.

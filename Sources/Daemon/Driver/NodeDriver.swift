@@ -44,18 +44,6 @@ final class NodeDriver: @unchecked Sendable {
     /// Why the node must not go on, if so.
     private var stopReason: String?
 
-    /// A change that event streams tell.
-    enum ClusterEvent: Sendable {
-        case task(TaskStatus)
-        case member(NodeStatus)
-        /// Now and then, so that a listener that went away is noticed.
-        case nothing
-    }
-
-    /// How many changes wait for a slow reader of events; older ones are dropped.
-    static let eventsWaitingMax = 1_024
-    /// How many streams of events are open at a time.
-    static let followersMax = 1_024
     /// How often a stream of events says something even when nothing happens.
     private static let silenceMax: TimeAmount = .nanoseconds(APIPaths.silenceMax.nanoseconds)
     /// How long the answer to whoever asked a node to leave has to go out before the daemon ends.
@@ -87,6 +75,7 @@ final class NodeDriver: @unchecked Sendable {
             transport.advertised = box.value.configuration.advertise
             self.node = RunningNode(box.value)
             self.store = store
+            changes.start(node: box.value.id)
             handle(.wallClock(NodeDriver.wallTime))
             _ = loop.scheduleRepeatedTask(initialDelay: .zero, delay: .seconds(2)) {
                 [self] _ in
@@ -99,7 +88,7 @@ final class NodeDriver: @unchecked Sendable {
             }
             _ = loop.scheduleRepeatedTask(
                 initialDelay: NodeDriver.silenceMax, delay: NodeDriver.silenceMax
-            ) { [self] _ in changes.publish { .nothing } }
+            ) { [self] _ in changes.keepAlive() }
             blobTask = Task { [self] in await blobs.run(report: report) }
         }.get()
         if let runner {
@@ -173,6 +162,7 @@ final class NodeDriver: @unchecked Sendable {
             answer.deliver(
                 resume: { store?.resume(after: $0) },
                 tell: { ticket, failure in
+                    if failure != nil { journal.count(.diskWritesFailed) }
                     handle(
                         failure.map { .persistFailed(ticket, reason: $0) } ?? .persisted(ticket))
                 })
@@ -320,16 +310,16 @@ final class NodeDriver: @unchecked Sendable {
     private func observe(_ observation: Observation) {
         journal.record(observation) { names }
         if case .taskChanged(let id) = observation {
-            if changes.hasListeners { taskChanged(id) }
+            if changes.hasListeners { taskChanged(id) } else { changes.skip() }
         } else if case .memberChanged(let id, _) = observation {
-            changes.publish { members.first { $0.id == id }.map(ClusterEvent.member) }
+            changes.publish { members.first { $0.id == id }.map(EventBuffer.Content.member) }
         }
     }
 
     private func taskChanged(_ id: TaskID) {
         let announce = { [self] in
             changes.wakeWatchers(of: id)
-            changes.publish { node?.ask { $0.task(id) }.map(ClusterEvent.task) }
+            changes.publish { node?.ask { $0.task(id) }.map(EventBuffer.Content.task) }
         }
         switch node?.ask({ $0.spec(of: id)?.arrayRole }) {
         case .array: changes.pace(id, isEnd: node?.ask { $0.hasEnded(id) } == true, announce)
@@ -351,14 +341,14 @@ final class NodeDriver: @unchecked Sendable {
         return names
     }
 
-    /// How many streams of events are open.
-    func followerCount() async throws -> Int {
-        try await loop.submit { [self] in changes.followerCount }.get()
-    }
-
-    /// The counters so far.
-    func metrics() async throws -> [Counter: UInt64] {
-        try await loop.submit { [self] in journal.counters }.get()
+    /// What the driver has counted so far.
+    func metrics() async throws -> DriverMetrics {
+        try await loop.submit { [self] in
+            guard let store else { throw CancellationError() }
+            return DriverMetrics(
+                counters: journal.counters, stageTimes: journal.stageTimes,
+                syncTimes: store.syncTimes, streamCount: changes.followerCount)
+        }.get()
     }
 
     // MARK: Watching
@@ -384,18 +374,17 @@ final class NodeDriver: @unchecked Sendable {
         }
     }
 
-    /// All changes from now on; slow readers lose the oldest.
-    func events() async throws -> AsyncStream<ClusterEvent> {
-        let (stream, continuation) = AsyncStream<ClusterEvent>.makeStream(
-            bufferingPolicy: .bufferingNewest(NodeDriver.eventsWaitingMax))
+    /// Opens an event stream after the event with this ID, or at the present.
+    func events(after id: String?) async throws -> EventReader {
         try await loop.submit { [self] in
             guard node != nil else { throw CancellationError() }
-            guard changes.followerCount < NodeDriver.followersMax else {
-                throw Refusal(.overloaded, "too many open event streams; try again later")
-            }
-            changes.add(continuation)
+            return try EventReader(changes, on: loop, after: id)
         }.get()
-        return stream
+    }
+
+    /// The ID of the newest change.
+    func newestEventID() async throws -> String {
+        try await loop.submit { [self] in changes.buffer.id(changes.buffer.newest) }.get()
     }
 
     // MARK: The machine

@@ -1,10 +1,12 @@
 import Cluster
 import Logging
 import Model
+import NodeIO
 
 /// Turns what the core observes into log lines and counters.
 struct NodeJournal {
     private(set) var counters: [Counter: UInt64] = [:]
+    private(set) var stageTimes: [AttemptStage: DurationHistogram] = [:]
 
     private let logger: Logger
     /// Who led the lock when that was logged last.
@@ -33,6 +35,14 @@ struct NodeJournal {
         case .claimGranted(let task, let token):
             count(.claimsGranted)
             logger.debug("claimed", metadata: ["task": "\(task)", "token": "\(token)"])
+        case .stageEnded(let stage, let id, let time):
+            stageTimes[stage, default: stage.emptyHistogram].add(time)
+            logger.debug(
+                "stage ended",
+                metadata: [
+                    "task": "\(id.task)", "stage": "\(stage.rawValue)",
+                    "seconds": "\(time.seconds)",
+                ])
         case .claimDenied: count(.claimsDenied)
         case .leaseLapsed(let session):
             count(.leasesLapsed)

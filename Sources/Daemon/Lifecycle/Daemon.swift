@@ -45,7 +45,7 @@ enum Daemon {
         JoinTokenSource.hideArgument()
         let path = "\(settings.dataDirectory)/state.sqlite"
         if !FileManager.default.fileExists(atPath: path) { try directory.checkRoom() }
-        let logger = makeLogger(settings)
+        let logger = settings.logOutput.logger(level: settings.logLevel)
         let images = try openImages(settings)
         for notice in images.notices { logger.warning("\(notice)") }
         let runner = try makeRunner(settings, images)
@@ -152,14 +152,6 @@ enum Daemon {
         }
         return try APICertificate.own(
             in: settings.dataDirectory, name: settings.name, at: api)
-    }
-
-    private static func makeLogger(_ settings: DaemonSettings) -> Logger {
-        var logger = Logger(label: "magpie") {
-            EscapingLogHandler(StreamLogHandler.standardError(label: $0))
-        }
-        logger.logLevel = settings.logLevel
-        return logger
     }
 
     private static func openImages(_ settings: DaemonSettings) throws -> ImageStore {

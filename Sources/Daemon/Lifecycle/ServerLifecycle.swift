@@ -65,21 +65,21 @@ struct ServerLifecycle: Sendable {
             unlink(socket)
             if let users = settings.userSocket { unlink(users.path) }
             group.cancelAll()
-            ServerLifecycle.limitLinger(after: first)
+            limitLinger(after: first)
             while let result = await group.nextResult() { _ = result }
             if case .failure(let error) = first { throw error }
         }
     }
 
     /// Exits after a delay: all state is on disk, and an open connection must not hold the process.
-    private static func limitLinger(after first: Result<Void, any Error>?) {
+    private func limitLinger(after first: Result<Void, any Error>?) {
         var message: String?
         if case .failure(let error) = first {
             message = (error as? StartFailure)?.message ?? "\(error)"
         }
         let words = message
-        DispatchQueue.global().asyncAfter(deadline: .now() + lingerSeconds) {
-            if let words { StandardError.line("daemon: \(words)") }
+        DispatchQueue.global().asyncAfter(deadline: .now() + ServerLifecycle.lingerSeconds) {
+            if let words { settings.logOutput.reportFailure(words) }
             exit(words == nil ? 0 : 1)
         }
     }
@@ -168,6 +168,11 @@ struct ServerLifecycle: Sendable {
 
     /// Prints how to add machines: with a token at a terminal, and without one in a log.
     func printJoinLine() async {
+        guard settings.logOutput.format == .text else {
+            return driver.logger.info(
+                "started a cluster; to add a machine, create a token with 'daemon token'",
+                metadata: ["address": "\(advertise)"])
+        }
         let command = "To add a machine, run there:\n    daemon join \(advertise)\n"
         guard isatty(2) != 0,
             case .token(let token, _)? = try? await driver.request(

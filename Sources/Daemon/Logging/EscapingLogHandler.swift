@@ -29,6 +29,7 @@ struct EscapingLogHandler: LogHandler {
         let text = event.message.description + (event.error.map { ": \($0)" } ?? "")
         event.message = "\(TerminalText.escaped(text))"
         event.error = nil
+        event.metadata?[JSONLogHandler.fieldsKey] = nil
         event.metadata = event.metadata?.mapValues(EscapingLogHandler.escaped)
         base.log(event: event)
     }

@@ -53,6 +53,16 @@ extension DaemonSettings {
         return values
     }
 
+    /// The options on those lines of a file that have no error; none for a pipe, which reads only once.
+    static func validSettings(inFile path: String) -> [String: [String]] {
+        let target = URL(filePath: path).resolvingSymlinksInPath()
+        guard (try? target.resourceValues(forKeys: [.isRegularFileKey]))?.isRegularFile == true,
+            let file = try? TextFile(path: path)
+        else { return [:] }
+        let settings = file.lines.compactMap { try? setting(in: $0, at: path) }
+        return Dictionary(settings.map { ($0.option, [$0.value]) }, uniquingKeysWith: +)
+    }
+
     private static func setting(
         in line: TextFile.Line, at place: String
     ) throws -> (option: String, value: String) {

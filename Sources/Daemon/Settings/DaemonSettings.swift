@@ -42,6 +42,7 @@ struct DaemonSettings {
     /// The registry for image names that have none, or `docker.io`.
     var defaultRegistry: RegistryHost
     var logLevel: Logger.Level
+    var logOutput: LogOutput
     var takesTasks: Bool
     /// Where `join` finds its token.
     var token: JoinTokenSource
@@ -52,7 +53,7 @@ struct DaemonSettings {
         "profile", "allow-volume", "runtime", "retain", "log-level", "log-max", "no-tasks", "token",
         "allow-cap", "allow-host-network", "image-max", "steal-policy", "api-cert", "api-key",
         "api-insecure-loopback", "token-file", "user-group", "user-socket",
-        "default-registry", "files-max",
+        "default-registry", "files-max", "log-format",
     ]
 
     /// Options that may be given several times; in a variable they are parted by commas.
@@ -116,12 +117,8 @@ struct DaemonSettings {
         }
         allowsHostNetwork = try DaemonSettings.flag(
             last("allow-host-network") ?? "false", option: "--allow-host-network")
-        let levelName = last("log-level") ?? "info"
-        guard let level = Logger.Level(rawValue: levelName.lowercased()) else {
-            throw StartFailure(
-                "--log-level \(levelName): expected trace, debug, info, warning or error")
-        }
-        logLevel = level
+        logLevel = try DaemonSettings.logLevel(last("log-level") ?? "info")
+        logOutput = LogOutput(format: try .init(option: last("log-format") ?? "text"), node: name)
         takesTasks = !(try DaemonSettings.flag(last("no-tasks") ?? "false", option: "--no-tasks"))
         userSocket = try UserSocket(
             group: last("user-group"), path: last("user-socket"), takesTasks: takesTasks)
@@ -211,6 +208,13 @@ struct DaemonSettings {
         case (nil, _?):
             throw StartFailure("--api-key: the certificate is missing; add --api-cert FILE")
         }
+    }
+
+    private static func logLevel(_ text: String) throws -> Logger.Level {
+        guard let level = Logger.Level(rawValue: text.lowercased()) else {
+            throw StartFailure("--log-level \(text): expected trace, debug, info, warning or error")
+        }
+        return level
     }
 
     private static func rootfs(_ path: String) throws -> String {

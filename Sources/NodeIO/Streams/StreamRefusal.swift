@@ -1,5 +1,5 @@
 /// Why a stream, or a frame on one, was not taken.
-package enum StreamRefusal: String, Hashable, Sendable {
+package enum StreamRefusal: String, Hashable, Sendable, CaseIterable {
     /// The first bytes were none of TLS.
     case plaintext = "plaintext"
     /// Too many handshakes were begun in a second, by this source or by all.

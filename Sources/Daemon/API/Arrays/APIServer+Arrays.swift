@@ -64,7 +64,9 @@ extension APIServer {
             let view = TaskView(status).naming(member).shown(to: caller)
             try await write(
                 view == last
-                    ? ServerSentEvent.keepAlive : try ServerSentEvent.bytes(of: view, as: "task"))
+                    ? ServerSentEvent.keepAlive
+                    : try ServerSentEvent.bytes(
+                        of: view, as: "task", id: try await driver.newestEventID()))
             if chunk.isFinal { return }
             last = view
             let polls = member.sharesChunk && chunk.state == .running

@@ -12,6 +12,26 @@ enum Counter: Hashable, Sendable {
     case claimsDenied
     case leasesLapsed
     case leasesExtended
+    case diskWritesFailed
+
+    /// Every counter with every label value; each is reported from the start.
+    static let all: [Counter] =
+        [
+            .datagramsSent, .framesSent, .claimsRequested, .claimsGranted, .claimsDenied,
+            .leasesLapsed, .leasesExtended, .diskWritesFailed,
+        ] + dropReasons.map(packetsDropped) + StreamRefusal.allCases.map(streamsRefused)
+
+    /// The reasons that the core gives for a drop; `ArchitectureTests` compares them with its source.
+    private static let dropReasons = [
+        "bad join reply", "bad signature", "busy", "clone", "copy of an unknown log", "evicted",
+        "foreign", "forged floor", "forged statement", "former boot", "join refused", "malformed",
+        "malformed blob message", "malformed image message", "malformed payload",
+        "not a member yet", "not begun yet", "out of place", "oversize", "oversize own metadata",
+        "oversize to send", "own key under another boot", "own packet", "rate",
+        "refusal of another boot", "replay", "retired key", "too many calls",
+        "too many image readings", "too many log readings", "too many measurements", "unknown key",
+        "unknown sender", "unproven boot", "unreadable", "unreadable metadata", "wrong veil",
+    ]
 
     /// The metric's name without prefix and unit.
     var family: String {
@@ -25,6 +45,7 @@ enum Counter: Hashable, Sendable {
         case .claimsDenied: "claims_denied"
         case .leasesLapsed: "leases_lapsed"
         case .leasesExtended: "leases_extended"
+        case .diskWritesFailed: "disk_writes_failed"
         }
     }
 
@@ -40,6 +61,7 @@ enum Counter: Hashable, Sendable {
         case .claimsDenied: "Claims on tasks and array chunks denied by the lock."
         case .leasesLapsed: "Leases that expired before they could be renewed."
         case .leasesExtended: "Lease renewals."
+        case .diskWritesFailed: "Writes to the node's database that failed."
         }
     }
 

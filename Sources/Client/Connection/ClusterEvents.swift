@@ -1,0 +1,53 @@
+import ControlAPI
+import Foundation
+
+/// The changes of all tasks and nodes, over broken connections and restarts of the node.
+struct ClusterEvents {
+    var connection: Connection
+    /// How long the node may stay away.
+    var absenceMax = Attachment.absenceMax
+    /// Tells the user of a lost connection, or of missing events.
+    var notify: (String) -> Void = { Output.error("client: \($0)") }
+
+    private static let retryInterval: Duration = .milliseconds(200)
+
+    /// Hands over the data of each event; it ends only with an error.
+    ///
+    /// - Throws: `Unreachable` when the first connection fails, or the node stays away.
+    func follow(_ take: (Data) throws -> Void) async throws {
+        var connection = connection
+        var lostAt: ContinuousClock.Instant?
+        while true {
+            do {
+                let body = try await connection.stream(APIPaths.events, accept: "text/event-stream")
+                if lostAt != nil { notifyOfReturn(isResumed: connection.lastEventID != nil) }
+                var events = EventData(body: body, node: connection.name).makeAsyncIterator()
+                do {
+                    while let event = try await events.next() { try deliver(event, to: take) }
+                } catch is Unreachable {
+                    // Handled like the stream's end.
+                }
+                connection.lastEventID = events.lastID ?? connection.lastEventID
+                lostAt = .now
+                notify("lost the connection to \(connection.name); trying to resume")
+            } catch let error where Connection.isAway(error) {
+                guard let lostAt, .now - lostAt < absenceMax else { throw error }
+            }
+            try await Task.sleep(for: Self.retryInterval)
+        }
+    }
+
+    private func deliver(_ event: StreamEvent, to take: (Data) throws -> Void) throws {
+        guard event.name == EventGap.name else { return try take(event.data) }
+        notifyOfGap(try JSONDecoder().decode(EventGap.self, from: event.data).message)
+    }
+
+    private func notifyOfReturn(isResumed: Bool) {
+        notify("connected again")
+        if !isResumed { notifyOfGap("the node gave no event ID to resume after") }
+    }
+
+    private func notifyOfGap(_ cause: String) {
+        notify("events may be missing: \(cause); 'client list' shows the present state")
+    }
+}

@@ -1,0 +1,102 @@
+import Cluster
+import ControlAPI
+import Model
+
+/// The newest changes of tasks and nodes, numbered, from which all event streams read.
+///
+/// A stream is only a position in it, so a slow reader costs no memory, and a new connection can go on
+/// where an earlier one ended.
+struct EventBuffer {
+    /// What a stream reports.
+    enum Content: Sendable {
+        case task(TaskStatus)
+        case member(NodeStatus)
+        /// Events before this one may be missing.
+        case gap(EventGap)
+        /// Shows that the node lives, and reveals a reader that went away.
+        case keepAlive
+    }
+
+    /// An event, and the ID after which a reader that has it resumes.
+    struct Event: Sendable {
+        let id: String
+        let content: Content
+    }
+
+    /// How many events are kept.
+    static let countMax = 8_192
+    /// How many events a stream takes at a time.
+    static let batchMax = 256
+
+    /// The number of the newest event.
+    private(set) var newest: UInt64 = 0
+    /// The kept events; the oldest is at `start`.
+    private var ring: [Content] = []
+    private var start = 0
+    /// An ID is `NODE-RUN-NUMBER`, where `RUN` differs between runs of a daemon.
+    private let nodePrefix: String
+    private let runPrefix: String
+
+    init(node: String = "0", run: UInt64 = .random(in: 0 ... .max)) {
+        nodePrefix = "\(node.prefix(8))-"
+        runPrefix = "\(nodePrefix)\(String(run, radix: 16))-"
+    }
+
+    /// Keeps an event, in place of the oldest if there is no room.
+    mutating func append(_ content: Content) {
+        newest += 1
+        guard ring.count == Self.countMax else { return ring.append(content) }
+        ring[start] = content
+        start = (start + 1) % Self.countMax
+    }
+
+    /// Counts a change that is not kept; no reader can resume across it.
+    mutating func skip() {
+        newest += 1
+        if !ring.isEmpty { removeAll() }
+    }
+
+    /// Frees the kept events.
+    mutating func removeAll() { (ring, start) = ([], 0) }
+
+    /// The ID of the event with this number.
+    func id(_ number: UInt64) -> String { "\(runPrefix)\(number)" }
+
+    /// Where a stream resumes after an ID; with a gap, if the ID is not from this buffer.
+    func position(after id: String) -> (position: UInt64, gap: EventGap?) {
+        guard id.utf8.starts(with: runPrefix.utf8) else {
+            if id.utf8.starts(with: nodePrefix.utf8) { return (newest, .restart) }
+            let isWellFormed = id.utf8.count { $0 == UInt8(ascii: "-") } == 2
+            return (newest, isWellFormed ? .otherNode : .unknownID)
+        }
+        let digits = String(decoding: id.utf8.dropFirst(runPrefix.utf8.count), as: UTF8.self)
+        guard let number = UInt64(digits), number <= newest else { return (newest, .unknownID) }
+        return (number, nil)
+    }
+
+    /// The next events after a position, which it advances; a gap comes first if some are gone.
+    func read(after position: inout UInt64) -> [Event] {
+        var events: [Event] = []
+        let dropped = newest - UInt64(ring.count)
+        if position < dropped {
+            position = dropped
+            events.append(Event(id: id(position), content: .gap(.overrun)))
+        }
+        while position < newest, events.count < Self.batchMax {
+            let content = ring[(start + Int(position - dropped)) % ring.count]
+            position += 1
+            events.append(Event(id: id(position), content: content))
+        }
+        return events
+    }
+}
+
+extension EventGap {
+    static let overrun = EventGap(
+        reason: "overrun", message: "the reader was too slow, or away for too long")
+    static let restart = EventGap(reason: "restart", message: "the daemon has restarted")
+    static let otherNode = EventGap(
+        reason: "other_node", message: "the last event came from another node")
+    static let unknownID = EventGap(
+        reason: "unknown_id", message: "the node cannot resume after this event ID")
+}

@@ -1,0 +1,62 @@
+import Cluster
+import ControlAPI
+import Model
+import NIOCore
+
+/// One open event stream: a position in the feed's buffer.
+///
+/// The feed forgets it when it is released. Its state is touched only on the driver's event loop.
+final class EventReader: @unchecked Sendable {
+    private let feed: ChangeFeed
+    private let loop: any EventLoop
+    /// Has an element when there may be more to read, and ends with the node.
+    private let wakeUps: AsyncStream<Void>
+    private var position: UInt64
+    private var keepAliveCount: Int
+
+    /// The stream's first event: a gap, or a keep-alive that gives the reader an ID to resume after.
+    let opening: EventBuffer.Event
+
+    /// Opens a stream after an event, or at the present; call it on the loop.
+    ///
+    /// - Throws: `Refusal` when too many streams are open.
+    init(_ feed: ChangeFeed, on loop: any EventLoop, after id: String?) throws {
+        (self.feed, self.loop) = (feed, loop)
+        wakeUps = try feed.addFollower()
+        keepAliveCount = feed.keepAliveCount
+        let start = id.map(feed.buffer.position(after:)) ?? (position: feed.buffer.newest, gap: nil)
+        position = start.position
+        opening = EventBuffer.Event(
+            id: feed.buffer.id(start.position), content: start.gap.map { .gap($0) } ?? .keepAlive)
+    }
+
+    /// Waits for the next events; `nil` when the node has stopped, and all are read.
+    func next() async throws -> [EventBuffer.Event]? {
+        var wakeUps = wakeUps.makeAsyncIterator()
+        var isOpen = true
+        while true {
+            let events = try await loop.submit { [self] in read() }.get()
+            if !events.isEmpty { return events }
+            guard isOpen else { return nil }
+            isOpen = await wakeUps.next() != nil
+        }
+    }
+
+    /// Whether no event is unread; call it on the loop.
+    var isAtPresent: Bool { position == feed.buffer.newest }
+
+    /// Passes over all unread events, and returns the newest ID; call it on the loop.
+    func skipToPresent() -> String {
+        position = feed.buffer.newest
+        return feed.buffer.id(position)
+    }
+
+    private func read() -> [EventBuffer.Event] {
+        var events = feed.buffer.read(after: &position)
+        if keepAliveCount != feed.keepAliveCount {
+            keepAliveCount = feed.keepAliveCount
+            events.append(EventBuffer.Event(id: feed.buffer.id(position), content: .keepAlive))
+        }
+        return events
+    }
+}

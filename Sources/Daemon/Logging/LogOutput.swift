@@ -1,0 +1,74 @@
+import ControlAPI
+import Foundation
+import Logging
+import NodeIO
+import Secrets
+
+/// How a running daemon writes to standard error.
+struct LogOutput: Sendable {
+    /// The values of `--log-format`.
+    enum Format: String, Sendable {
+        case text
+        case json
+
+        init(option text: String) throws {
+            guard let format = Format(rawValue: text.lowercased()) else {
+                throw StartFailure("--log-format \(text): expected text or json")
+            }
+            self = format
+        }
+    }
+
+    let format: Format
+    /// The node's name.
+    let node: String
+
+    func logger(level: Logger.Level) -> Logger {
+        var logger = Logger(label: "magpie") { label in
+            switch format {
+            case .text: EscapingLogHandler(StreamLogHandler.standardError(label: label))
+            case .json: JSONLogHandler(node: node)
+            }
+        }
+        logger.logLevel = level
+        return logger
+    }
+
+    /// Reports why the daemon does not start, or must stop.
+    func reportFailure(_ message: String) {
+        switch format {
+        case .text: StandardError.line("daemon: \(TerminalText.escaped(message))")
+        case .json: logger(level: .critical).critical("\(message)")
+        }
+    }
+}
+
+/// Finds the format for a failure that keeps the settings from being read.
+extension LogOutput {
+    /// Reads the options that were given, the environment and the configuration files, and ignores
+    /// whatever is wrong with them.
+    init(guessingFrom given: [String: [String]]) {
+        let environment = ProcessInfo.processInfo.environment
+        var values: [String: [String]] = [:]
+        for path in given["config"] ?? environment["MAGPIE_CONFIG"].map({ [$0] }) ?? [] {
+            values.merge(DaemonSettings.validSettings(inFile: path)) { $1 }
+        }
+        values.merge(DaemonSettings.environment(environment)) { $1 }
+        values.merge(given) { $1 }
+        self.init(
+            format: (try? Format(option: values["log-format"]?.last ?? "")) ?? .text,
+            node: values["name"]?.last ?? ProcessInfo.processInfo.hostName)
+    }
+
+    /// The same for a command line that can't be parsed; `nil` unless it is `start` or `join`.
+    init?(guessingFromArguments arguments: [String]) {
+        guard arguments.first == "start" || arguments.first == "join" else { return nil }
+        var given: [String: [String]] = [:]
+        for (word, next) in zip(arguments, arguments.dropFirst() + [""]) where word.hasPrefix("--")
+        {
+            let (option, value) = word.keyAndValue ?? (word, next)
+            given[String(option.dropFirst(2)), default: []].append(value)
+        }
+        self.init(guessingFrom: given)
+    }
+}

@@ -1,0 +1,107 @@
+import Cluster
+import Model
+
+/// The core's state as gauges: read at one instant, and formatted off the event loop.
+struct NodeMetrics: Sendable {
+    private let tasks: [TaskState: Int]
+    private let arrayMembers: [TaskState: Int]
+    private let nodes: [NodeStatus]
+    /// `nil` until the node has joined.
+    private let own: NodeStatus?
+    private let id: NodeID
+    private let name: String
+    private let capacity: Resources
+    private let hasLease: Bool
+    private let blobs: BlobCounts
+
+    init(of node: Node, at now: Instant) {
+        (tasks, arrayMembers) = (node.taskCounts, node.arrayMemberCounts)
+        nodes = node.nodes(at: now)
+        own = nodes.first { $0.id == node.id }
+        (id, name) = (node.id, node.configuration.name)
+        capacity = node.configuration.takesTasks ? node.configuration.capacity : .zero
+        hasLease = node.hasLease
+        blobs = node.blobCounts
+    }
+
+    func add(to text: inout PrometheusText) {
+        text.gauge(
+            "magpie_node_info", "This node's name, ID and version; always 1.",
+            [("node", name), ("id", "\(id)"), ("version", SoftwareVersion.text)], 1)
+        addCluster(to: &text)
+        addState(to: &text)
+        addResources(to: &text)
+        addBlobs(to: &text)
+    }
+
+    /// What is the same on all nodes that are in touch.
+    private func addCluster(to text: inout PrometheusText) {
+        for state in TaskState.allCases {
+            let labels = [("state", state.rawValue)]
+            text.gauge(
+                "magpie_tasks", "Tasks known to this node, by state; an array counts once.", labels,
+                count: tasks[state] ?? 0)
+            text.gauge(
+                "magpie_array_members", "Members of unfinished arrays, by state.", labels,
+                count: arrayMembers[state] ?? 0)
+        }
+        for state in [MemberState.alive, .suspect, .dead, .left, .evicted] {
+            text.gauge(
+                "magpie_nodes", "Cluster members known to this node, by state.",
+                [("state", state.rawValue)], count: nodes.count { $0.state == state })
+        }
+    }
+
+    private func addState(to text: inout PrometheusText) {
+        text.gauge(
+            "magpie_tasks_held", "Tasks and array chunks that this node runs or has claimed.",
+            count: own?.runningCount ?? 0)
+        text.gauge("magpie_lock_lease", "1 if this node holds a lease, else 0.", isOn: hasLease)
+        text.gauge(
+            "magpie_lock_leader", "1 if this node is the lock's leader, else 0.",
+            isOn: own?.isLeader == true)
+    }
+
+    private func addResources(to text: inout PrometheusText) {
+        let reserved = own?.reserved ?? .zero
+        text.gauge(
+            "magpie_load_ratio", "Fraction of this node's capacity that is reserved.", [],
+            own?.load ?? 0)
+        for (kind, meaning, amount) in [
+            ("capacity", "this node offers to tasks", capacity),
+            ("reserved", "this node's tasks reserve", reserved),
+        ] {
+            text.gauge(
+                "magpie_cpu_\(kind)_cores", "CPU cores that \(meaning).", [],
+                Double(amount.cpuMillis) / 1_000)
+            text.gauge(
+                "magpie_memory_\(kind)_bytes", "Memory that \(meaning).", count: amount.memoryBytes)
+        }
+        let names = Set(capacity.counts.entries.map(\.name)).union([ResourceCounts.gpu])
+        for name in names.sorted() {
+            text.gauge(
+                "magpie_resource_capacity", "GPUs and other countable resources of this node.",
+                [("resource", name)], count: capacity.counts[name])
+            text.gauge(
+                "magpie_resource_reserved", "Countable resources that this node's tasks hold.",
+                [("resource", name)], count: reserved.counts[name])
+        }
+    }
+
+    private func addBlobs(to text: inout PrometheusText) {
+        text.gauge(
+            "magpie_blob_trees", "File trees (inputs, outputs, logs) on this node.",
+            count: blobs.storedTrees)
+        text.gauge(
+            "magpie_blob_store_bytes", "Disk space that file trees take.", count: blobs.usedBytes)
+        text.gauge(
+            "magpie_blob_store_budget_bytes", "Disk space that file trees may take.",
+            count: blobs.budgetBytes)
+        text.gauge(
+            "magpie_blob_fetches", "File trees that this node is fetching, or waits to fetch.",
+            count: blobs.fetches)
+        text.gauge(
+            "magpie_blob_repair_backlog", "File trees whose copies this node has yet to check.",
+            count: blobs.uncheckedTrees)
+    }
+}
