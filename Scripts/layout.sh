@@ -38,7 +38,7 @@ lay_out_help() {
 # The daemon looks for its helpers beside its own executable, so all programs share one directory.
 lay_out() {
     local programs=$1 prefix=$2 directory=$3 program unit
-    install -d -m 755 "$directory"/{bin,lib/magpie,lib/systemd/system,share/doc/magpie}
+    install -d -m 755 "$directory"/{bin,lib/magpie,lib/systemd/system,share/magpie,share/doc/magpie}
     for program in "${MAGPIE_PROGRAMS[@]}"; do
         # An earlier version, installed to roll back, does not know this helper.
         if [ "$program" = magpie-chunk ] && ! grep -qF "$program" "$programs/daemon"; then continue; fi
@@ -48,6 +48,7 @@ lay_out() {
     ln -s ../lib/magpie/daemon ../lib/magpie/client "$directory/bin/"
     cat "$root/Packaging/NOTICE" "$root/LICENSE" >"$directory/share/doc/magpie/copyright"
     chmod 644 "$directory/share/doc/magpie/copyright"
+    install -m 644 "$root"/Packaging/Monitoring/* "$directory/share/magpie/"
     lay_out_help "$programs" "$prefix" "$directory"
 
     # In a unit, % starts a specifier and a space ends the path.

@@ -182,6 +182,21 @@ install_test_packages() {
     echo "NOT INSTALLED: ${missing[*]}. The tests that need them are skipped; see Docs/Dependencies.md." >&2
 }
 
+# Puts promtool into .build/tools, unless it is installed. Debian's package is only unpacked, since installing it would
+# start a server that listens on every address.
+fetch_promtool() {
+    local tools=$root/.build/tools draft
+    if command -v promtool >/dev/null || [ -x "$tools/promtool" ]; then return; fi
+    mkdir -p "$tools"
+    draft=$(mktemp -d "$tools/draft.XXXXXX")
+    (
+        cd "$draft" && { apt-get download prometheus || { apt-get update && apt-get download prometheus; }; } &&
+            dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool && mv usr/bin/promtool "$tools/"
+    ) >/dev/null 2>&1 ||
+        echo "NOT INSTALLED: promtool. The tests that need it are skipped; see Docs/Dependencies.md." >&2
+    rm -rf "$draft"
+}
+
 # Installs the missing ones of the named Debian packages (default: MAGPIE_PACKAGES).
 install_packages() {
     local missing

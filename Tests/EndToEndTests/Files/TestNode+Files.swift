@@ -5,18 +5,28 @@ import NIOCore
 import NIOHTTP1
 
 extension TestNode {
-    /// How many bytes of blobs the daemon has received from a source: `client` or `peer`.
-    nonisolated func receivedBytes(from source: String) async throws -> Int {
+    /// The answer of `/metrics`, and its values by name and labels.
+    nonisolated func metrics() async throws -> (text: String, samples: [String: Double]) {
         let url = URL(httpURLWithSocketPath: dataDirectory.path + "/api.sock", uri: "/metrics")
         var request = HTTPClientRequest(url: url?.absoluteString ?? "")
         request.headers.add(name: "host", value: "localhost")
         let response = try await HTTPClient.shared.execute(request, timeout: .seconds(60))
         let text = String(buffer: try await response.body.collect(upTo: 1 << 20))
-        let name = "magpie_blob_received_bytes_total{source=\"\(source)\"} "
-        guard let line = text.split(separator: "\n").first(where: { $0.hasPrefix(name) }),
-            let bytes = Int(line.dropFirst(name.count))
-        else { throw NeverHappened(description: "no metric \(name)") }
-        return bytes
+        var samples: [String: Double] = [:]
+        for line in text.split(separator: "\n") where !line.hasPrefix("#") {
+            let space = line.lastIndex(of: " ") ?? line.startIndex
+            samples[String(line[..<space])] = Double(line[space...].dropFirst())
+        }
+        return (text, samples)
+    }
+
+    /// How many bytes of blobs the daemon has received from a source: `client` or `peer`.
+    nonisolated func receivedBytes(from source: String) async throws -> Int {
+        let name = "magpie_blob_received_bytes_total{source=\"\(source)\"}"
+        guard let bytes = try await metrics().samples[name] else {
+            throw NeverHappened(description: "no metric \(name)")
+        }
+        return Int(bytes)
     }
 
     /// A task as this node shows it.
