@@ -92,6 +92,8 @@ import Testing
         GET /v1/tasks
         ?limit | 1 1000000 | 0 1000001 "x"
         ?state | ["lost"] | ["gone"]
+        ?search | "<128*a>" | "<129*a>"
+        ?before | "TASK" | "01a2"
         ?newest | "ended" | "x"
         ?since | "10m" "1h30m" "1.5" "2026-01-01" "2026-01-01T10:00Z" "1-00:00" | "" "x" "09:00" "2026-03" "5y"
         GET /v1/tasks/{id}
@@ -102,6 +104,11 @@ import Testing
         ?from | "1.2-0-0" | "0-0" "1-0-0"
         ?attempt | 4294967295 | 4294967296 -1
         ?timestamps | true | 1
+        GET /v1/history
+        ?range | "24h" "90" | "" "x" "-1"
+        GET /v1/timeline
+        ?since | "1d" | "x"
+        ?limit | 10000 | 0 10001
         GET /v1/usage
         ?until | "1d" | "x"
         GET /v1/images/lookup

@@ -11,6 +11,7 @@ struct NodeMetrics: Sendable {
     private let id: NodeID
     private let name: String
     private let capacity: Resources
+    private let used: Resources
     private let hasLease: Bool
     private let blobs: BlobCounts
 
@@ -20,6 +21,7 @@ struct NodeMetrics: Sendable {
         own = nodes.first { $0.id == node.id }
         (id, name) = (node.id, node.configuration.name)
         capacity = node.configuration.takesTasks ? node.configuration.capacity : .zero
+        used = Resources(usedOn: node, at: now)
         hasLease = node.hasLease
         blobs = node.blobCounts
     }
@@ -70,6 +72,7 @@ struct NodeMetrics: Sendable {
         for (kind, meaning, amount) in [
             ("capacity", "this node offers to tasks", capacity),
             ("reserved", "this node's tasks reserve", reserved),
+            ("used", "this node's tasks use", used),
         ] {
             text.gauge(
                 "magpie_cpu_\(kind)_cores", "CPU cores that \(meaning).", [],
