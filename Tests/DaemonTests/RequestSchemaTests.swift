@@ -78,6 +78,8 @@ import Testing
         % | null "" "a/b" "/work/a" | "/etc" "/workers" "a/.." "<256*a>"
         POST /v1/nodes/{id}/evict %
         % | {"cascade":false} | {} {"cascade":null}
+        POST /v1/nodes/{id}/drain %
+        % | {} {"reason":null} | {"x":1} {"force":1}
         POST /v1/tokens {"lifetime_seconds":%}
         % | 1 31536000 1,"uses":null 1,"uses":5000000000 | 0 31536001 1,"uses":0
         POST /v1/api-tokens {"role":%}
@@ -92,7 +94,7 @@ import Testing
         GET /v1/tasks
         ?limit | 1 1000000 | 0 1000001 "x"
         ?state | ["lost"] | ["gone"]
-        ?search | "<128*a>" | "<129*a>"
+        ?search | "<255*a>" | "<256*a>"
         ?before | "TASK" | "01a2"
         ?newest | "ended" | "x"
         ?since | "10m" "1h30m" "1.5" "2026-01-01" "2026-01-01T10:00Z" "1-00:00" | "" "x" "09:00" "2026-03" "5y"

@@ -9,7 +9,7 @@ package struct ClusterHealth: Hashable, Sendable {
     /// One thing that is wrong, or worth knowing.
     package struct Finding: Hashable, Sendable {
         /// What it is about, for programs.
-        package enum Code: String, Sendable {
+        package enum Code: String, Sendable, CaseIterable {
             case notMember = "not_member"
             case noQuorum = "no_quorum"
             case recovering

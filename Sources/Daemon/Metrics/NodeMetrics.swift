@@ -14,6 +14,7 @@ struct NodeMetrics: Sendable {
     private let used: Resources
     private let hasLease: Bool
     private let blobs: BlobCounts
+    private let health: ClusterHealth
 
     init(of node: Node, at now: Instant) {
         (tasks, arrayMembers) = (node.taskCounts, node.arrayMemberCounts)
@@ -24,6 +25,7 @@ struct NodeMetrics: Sendable {
         used = Resources(usedOn: node, at: now)
         hasLease = node.hasLease
         blobs = node.blobCounts
+        health = ClusterHealth(of: node, at: now)
     }
 
     func add(to text: inout PrometheusText) {
@@ -31,6 +33,7 @@ struct NodeMetrics: Sendable {
             "magpie_node_info", "This node's name, ID and version; always 1.",
             [("node", name), ("id", "\(id)"), ("version", SoftwareVersion.text)], 1)
         addCluster(to: &text)
+        addHealth(to: &text)
         addState(to: &text)
         addResources(to: &text)
         addBlobs(to: &text)
@@ -54,7 +57,33 @@ struct NodeMetrics: Sendable {
         }
     }
 
+    private func addHealth(to text: inout PrometheusText) {
+        text.gauge("magpie_voters", "Voters of the lock.", count: health.voterCount)
+        text.gauge(
+            "magpie_voters_reachable", "Voters that this node reaches.",
+            count: health.reachableVoterCount)
+        text.gauge(
+            "magpie_quorum_margin", "How many more voters may fail; negative without a quorum.",
+            count: health.quorumMargin)
+        text.gauge(
+            "magpie_work_can_start", "1 if this node knows that tasks can start, else 0.",
+            isOn: health.canStartWork)
+        text.gauge(
+            "magpie_healthy", "1 if this node finds no problem in the cluster, else 0.",
+            isOn: health.isHealthy)
+        for code in ClusterHealth.Finding.Code.allCases {
+            text.gauge(
+                "magpie_health_finding", "1 for each problem or note that this node finds, else 0.",
+                [("code", code.rawValue)], isOn: health.findings.contains { $0.code == code })
+        }
+    }
+
     private func addState(to text: inout PrometheusText) {
+        for state in ["active", "draining", "drained"] {
+            text.gauge(
+                "magpie_drain_state", "1 for this node's drain state, else 0.", [("state", state)],
+                isOn: state == own?.drain?.stateName ?? "active")
+        }
         text.gauge(
             "magpie_tasks_held", "Tasks and array chunks that this node runs or has claimed.",
             count: own?.runningCount ?? 0)
