@@ -148,6 +148,7 @@ package struct Node: Sendable {
             persistFailed(ticket, reason: reason, at: now, emit: emit)
         case .container(let id, let event):
             container(id, event, at: now, emit: emit)
+        case .guardConfirmed(let limit): lock(.guardConfirmed(limit), at: now, emit: emit)
         case .request(let id, let request):
             serve(request, id, at: now, emit: emit)
         case .image(let event):
@@ -169,6 +170,8 @@ package struct Node: Sendable {
         case .pressure(let pressure):
             scheduler.pressureReported(pressure)
             if arrays.sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
+            let lost = ReleasedClaims.markLost(scheduler.holders, table, membership, lock)
+            perform(lost, at: now, emit: emit)
             sendFutureMessages(at: now, emit: emit)
         case .containersMeasured(let uses):
             queries.use.measured(uses, at: now)

@@ -36,6 +36,13 @@ indirect enum LockMessage: Hashable, Sendable {
     case wouldRecover(UInt64, logEnd: RaftLogEnd)
     /// I have nothing against it, or this.
     case mayRecover(UInt64, LockRecoveryObjection?)
+    /// From the leader: trust this lease for no longer than this length, and confirm it. Earlier
+    /// versions ignore this and the next two.
+    case limitLease(SessionID, length: Duration, nonce: UInt64)
+    /// To the leader: my disk and my guard have the shorter deadline.
+    case leaseLimited(SessionID, nonce: UInt64)
+    /// From the leader: how long the lock's waits still last.
+    case countdowns(LockCountdowns.Announcement)
     /// Of a later generation than the first; the content is of another kind than this.
     case ofGeneration(UInt32, LockMessage)
 }
@@ -78,13 +85,7 @@ extension LockMessage: WireCodable {
             writer.byte(5)
             session.encode(into: &writer)
             writer.varint(number)
-            // Earlier versions know of none.
-            let isPatient = floor != 0 || patience > .zero
-            if amendments != 0 || isPatient { writer.fixed64(amendments) }
-            if isPatient {
-                writer.varint(floor)
-                writer.varint(UInt64(clamping: patience.nanoseconds))
-            }
+            writer.renewalExtras(amendments: amendments, floor: floor, patience: patience)
         case .renewed(let session, let number, let leaseLength, let voters):
             writer.byte(6)
             session.encode(into: &writer)
@@ -95,10 +96,8 @@ extension LockMessage: WireCodable {
             writer.byte(7)
             session.encode(into: &writer)
             writer.varint(number)
-        case .leaving:
-            writer.byte(8)
-        case .departed:
-            writer.byte(9)
+        case .leaving: writer.byte(8)
+        case .departed: writer.byte(9)
         case .floor(let floor):
             writer.byte(11)
             floor.encode(into: &writer)
@@ -116,6 +115,13 @@ extension LockMessage: WireCodable {
             writer.byte(15)
             writer.varint(number)
             writer.byte(objection?.rawValue ?? 0)
+        case .limitLease(let session, let length, let nonce):
+            writer.session(session, nonce: nonce, kind: 16)
+            writer.varint(UInt64(clamping: length.nanoseconds))
+        case .leaseLimited(let session, let nonce): writer.session(session, nonce: nonce, kind: 17)
+        case .countdowns(let announcement):
+            writer.byte(18)
+            writer.countdowns(announcement)
         case .ofGeneration(let generation, let message):
             writer.byte(LockMessage.generationKind)
             writer.varint(UInt64(generation))
@@ -185,6 +191,11 @@ extension LockMessage: WireCodable {
             let objection = LockRecoveryObjection(rawValue: kind)
             guard objection != nil || kind == 0 else { throw .malformed }
             return .mayRecover(number, objection)
+        case 16:
+            let (session, nonce) = (try SessionID(from: &reader), try reader.fixed64())
+            return .limitLease(session, length: try reader.leaseLength(), nonce: nonce)
+        case 17: return .leaseLimited(try SessionID(from: &reader), nonce: try reader.fixed64())
+        case 18: return .countdowns(try reader.countdowns())
         default: throw .malformed
         }
     }
@@ -218,12 +229,44 @@ extension ByteWriter {
         varint(end.term)
         varint(end.index)
     }
+
+    /// Earlier versions know none of these, so those at the end are left out while they are zero.
+    fileprivate mutating func renewalExtras(amendments: UInt64, floor: UInt64, patience: Duration) {
+        let isPatient = floor != 0 || patience > .zero
+        if amendments != 0 || isPatient { fixed64(amendments) }
+        guard isPatient else { return }
+        varint(floor)
+        varint(UInt64(clamping: patience.nanoseconds))
+    }
+
+    fileprivate mutating func session(_ session: SessionID, nonce: UInt64, kind: UInt8) {
+        byte(kind)
+        session.encode(into: &self)
+        fixed64(nonce)
+    }
+
+    fileprivate mutating func countdowns(_ announcement: LockCountdowns.Announcement) {
+        optional(announcement.recoveryLeft) { $0.varint(UInt64(clamping: $1.nanoseconds)) }
+        list(announcement.leases) { writer, lease in
+            lease.node.encode(into: &writer)
+            writer.varint(UInt64(clamping: lease.left.nanoseconds))
+        }
+    }
 }
 
 extension ByteReader {
     fileprivate mutating func logEnd() throws(CodecError) -> RaftLogEnd {
         let term = try varint()
         return RaftLogEnd(term: term, index: try varint())
+    }
+
+    fileprivate mutating func countdowns() throws(CodecError) -> LockCountdowns.Announcement {
+        let recoveryLeft = try optional { (reader) throws(CodecError) in try reader.leaseLength() }
+        let leases = try list(max: LockCountdowns.leasesMax) { (reader) throws(CodecError) in
+            LockCountdowns.Announcement.Lease(
+                node: try NodeID(from: &reader), left: try reader.leaseLength())
+        }
+        return LockCountdowns.Announcement(recoveryLeft: recoveryLeft, leases: leases)
     }
 
     fileprivate mutating func voters() throws(CodecError) -> [NodeID] {

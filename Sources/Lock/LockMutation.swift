@@ -71,6 +71,25 @@ package enum LockMutation: String, MutationSwitch {
     /// Believes whoever answers, asked or not.
     case believesAnybody
 
+    // MARK: Shortening leases
+
+    /// Takes back a long promise as soon as it has asked the holder to shorten its lease.
+    case shortensUnconfirmed
+    /// Confirms a shorter lease before the guard has its deadline.
+    case confirmsBeforeGuard
+    /// Confirms a shorter lease while the disk still has the longer one.
+    case confirmsBeforeDisk
+    /// Lets the late answer to an earlier renewal make a shortened lease long again.
+    case extendsShortened
+    /// Takes a confirmation from before leases were longer again.
+    case takesOldConfirmations
+    /// Lets a copy of a node shorten the lease that claims on the original's machine wait for.
+    case shortensForCopies
+    /// Logs that no long lease is left before every holder has confirmed it.
+    case settlesUnconfirmed
+    /// Logs that no long lease is left while those of a lost generation may be.
+    case settlesWhileRecovering
+
     // MARK: Generations
 
     /// Takes messages of a generation that was given up.

@@ -51,7 +51,42 @@ extension LockNode {
         recovery.refusal(view: view, isPermanentNonVoter: isForsworn, isBehind: isBehind, at: now)
     }
 
+    // MARK: Time left, for people
+
+    /// Whether a forced generation still waits for the leases of the lost one, as far as is known.
+    package var isRecovering: Bool {
+        countdowns.recoveryEnd != nil || log.table.isRecovering && voters.contains(id)
+    }
+
+    /// How long that wait still lasts; `nil` if that is not known.
+    package func recoveryLeft(at now: Instant) -> Duration? {
+        if let end = leadership?.leases.recoveryEnd(of: log.table) ?? countdowns.recoveryEnd {
+            return max(end - now, .zero)
+        }
+        // The wait begins when the only voter has elected itself.
+        guard log.table.isRecovering, voters == [id] else { return nil }
+        return LockConfiguration.leaderLease(log.table.longestLease)
+    }
+
+    /// How long the lease of an unreachable holder of tasks still lasts; `nil` if unknown or over.
+    package func leaseLeft(of node: NodeID, at now: Instant) -> Duration? {
+        countdowns.leaseEnds[node].flatMap { $0 > now ? $0 - now : nil }
+    }
+
+    /// How long the lock still refuses a task that was released; only members of the log know.
+    package func delayLeft(of task: TaskID, at now: Instant) -> Duration? {
+        guard case .open(_, _, _, let notBefore)? = log.table.entries[task] else { return nil }
+        let clock = log.clock(at: now)
+        return notBefore > clock ? .nanoseconds(Int64(clamping: notBefore - clock)) : nil
+    }
+
     // MARK: Log and table
+
+    /// Whether this node's copy of the table shows a claim as ended, and its task as free.
+    package func hasReleased(_ claim: ContainerID) -> Bool {
+        guard case .open(let last, _, _, _)? = log.table.entries[claim.task] else { return false }
+        return last >= claim.token
+    }
 
     /// Rises when an operator forces a new quorum.
     package var generation: UInt32 { log.generation }

@@ -26,6 +26,7 @@ package struct LockNode: Sendable {
     var recovery: QuorumRecovery
     var generations: GenerationGate
     var departure: VoterDeparture
+    var countdowns: LockCountdowns
 
     /// The sender and channel of the message that is being handled.
     private(set) var incoming: (peer: NodeID, channel: Channel)?
@@ -67,6 +68,7 @@ package struct LockNode: Sendable {
         recovery = QuorumRecovery(configuration: configuration)
         generations = GenerationGate(configuration: configuration)
         departure = VoterDeparture(retryInterval: configuration.requestTimeout)
+        countdowns = LockCountdowns(requestTimeout: configuration.requestTimeout)
     }
 
     // MARK: Events
@@ -122,6 +124,9 @@ package struct LockNode: Sendable {
             transferLeadership(at: now, emit: emit)
         case .passLeadership(let candidates):
             transferLeadership(among: candidates, at: now, emit: emit)
+        case .guardConfirmed(let limit):
+            client.guardConfirmed(limit)
+            confirmLimitIfAdopted(at: now, emit: emit)
         case .halt:
             client.halt()
         case .deadlineReached:
@@ -148,6 +153,7 @@ package struct LockNode: Sendable {
         log.recordLostLog(writes: &writes, emit: emit)
         if let bootstrap = log.takeBootstrap() { raft(bootstrap, at: now, emit: emit) }
         tracker.checkLeader(of: log.engine, at: now)
+        countdowns.expire(at: now)
         if recovery.idleVoterCount > 0 { recovery.checkQuorum(view: view) }
         // An event that arrives late must not find a lease that is over.
         if let session, session.leaseUntil <= now, !trustsLateClock(event) {

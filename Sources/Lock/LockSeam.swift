@@ -45,6 +45,8 @@ package enum LockEvent: Sendable {
     case yieldLeadership
     /// The node is being drained: if it leads, let one of these voters lead.
     case passLeadership(to: [NodeID])
+    /// The guard has the deadline of `leaseShortened`, or one that it was given since.
+    indirect case guardConfirmed(LeaseLimit)
     /// Let the lease lapse, open no other session, and be silent as a voter: another machine has
     /// the same identity.
     case halt
@@ -69,6 +71,8 @@ package enum LockEffect: Sendable {
     case claimsElsewhere(Int)
     /// The lease is good until then.
     case leaseExtended(SessionID, until: Instant)
+    /// The lease is good only until then; answer `guardConfirmed` once the guard has that deadline.
+    indirect case leaseShortened(LeaseLimit, until: Instant)
     /// The lease has ended: nothing may run under it any more. The session is dead for good.
     case sessionLapsed(SessionID)
     /// The lock has taken the claim back, or it was not this node's any more.

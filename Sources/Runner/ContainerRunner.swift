@@ -220,6 +220,13 @@ package final class ContainerRunner: @unchecked Sendable {
         arming.async { [self] in guardian.arm() }
     }
 
+    /// Calls back once the guard has the deadline of the last `arm`, or if there is no guard.
+    ///
+    /// There is no call if the guard does not answer.
+    package func confirmGuard(then answer: @escaping @Sendable () -> Void) {
+        arming.async { [self] in if guardian.confirm() { answer() } }
+    }
+
     /// Ends watching; containers run on.
     package func shutdown() {
         rotationTimer?.cancel()

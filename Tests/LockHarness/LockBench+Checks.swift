@@ -87,6 +87,10 @@ extension LockBench {
                 record.fail("a lease of another session was extended", at: now)
             }
             promise(session, until, machine)
+        case .leaseShortened(let limit, let until):
+            guard !machine.isGuardFrozen else { break }
+            (machine.leaseUntil, machine.promises[limit.session]) = (until, until)
+            step(machine.number, .guardConfirmed(limit))
         case .sessionLapsed(let session):
             lapsed(session, machine)
         case .gone(let node, let session, _):

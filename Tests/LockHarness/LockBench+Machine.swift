@@ -49,6 +49,8 @@ final class Machine {
     /// Its last start: instants that were written before it are worth nothing.
     var boot: MachineBoot
     var frozenUntil: Int64 = 0
+    /// Whether its guard hears of no earlier deadline.
+    var isGuardFrozen = false
     var hasLeft = false
 
     /// Containers by task, and the lease that they hang on.

@@ -22,6 +22,7 @@ enum Description {
         case .containersMeasured(let uses): "\(uses.count) containers measured"
         case .pressure(let pressure): "pressure, disk full: \(pressure.isDiskFull)"
         case .timeZone(let name, let rules): "time zone \(name)\(rules == nil ? " is missing" : "")"
+        case .guardConfirmed: "guard confirmed"
         case .deadlineReached: "deadline"
         }
     }
@@ -34,6 +35,7 @@ enum Description {
             "persist \(ticket.value): \(writes.map(of).joined(separator: ", "))"
         case .container(let id, let command): "container \(id) \(of(command))"
         case .armGuard(let deadline): "guard until \(deadline.nanoseconds)"
+        case .confirmGuard: "confirm guard"
         case .readLog(let id, let container, _, _): "read log \(id.value) of \(container)"
         case .image(let command): "image store \(of(command))"
         case .blobs(let command): "blob store \(of(command))"

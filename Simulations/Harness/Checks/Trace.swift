@@ -50,6 +50,7 @@ package struct Trace {
         switch event {
         case .received(let bytes, _, let channel): mix(bytes, UInt64(channel.rawValue))
         case .streamEnded: mix(20)
+        case .guardConfirmed: mix(58)
         case .persisted(let ticket): mix(ticket.value << 8 | 3)
         case .persistFailed(let ticket, _): mix(ticket.value << 8 | 4)
         case .container(let id, let event):
@@ -94,6 +95,7 @@ package struct Trace {
             mix(code(of: reply))
         case .observe(let observation): mix(code(of: observation))
         case .loadTimeZone(let name): mix(Array(name.utf8), 22)
+        case .confirmGuard: mix(59)
         case .stop: mix(17)
         case .keepKey(let key): mix(key.bytes, 20)
         }

@@ -228,6 +228,7 @@ struct LockCluster {
                 floor.signature[...], of: CommitWatermark.statement(of: floor.mark),
                 by: PublicKey(bytes: seats[Int(signer)].secret))
             if isGood { handle(.floorChecked(floor), by: number) }
+        case .leaseShortened(let limit, _): handle(.guardConfirmed(limit), by: number)
         case .sessionLapsed, .gone, .logBehind, .logUnreadable, .generationBegan, .otherLock:
             problem = problem ?? "the lock of node \(number + 1) emitted an unexpected \(effect)"
         case .sessionOpened, .leaseExtended, .released, .votersChanged, .leaderChanged,

@@ -3,7 +3,7 @@ import Model
 
 /// The guard of each machine kills what outlives the lease, whatever the daemon does.
 extension World {
-    /// The daemon has a longer lease.
+    /// The daemon's lease ends at another time.
     func arm(_ machine: Machine, until deadline: Instant) {
         machine.guardian.arm(until: deadline, at: now)
         watchGuard(of: machine)
@@ -21,7 +21,7 @@ extension World {
     private func watchGuard(of machine: Machine) {
         guard let deadline = machine.guardian.deadline else { return }
         let due = max(machine.clock.virtual(of: deadline), now)
-        guard due > machine.guardWatchedUntil else { return }
+        guard due != machine.guardWatchedUntil else { return }
         machine.guardWatchedUntil = due
         queue.insert(.guardDue(machine.index), at: due)
     }

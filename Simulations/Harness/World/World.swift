@@ -282,6 +282,10 @@ package final class World {
             perform(command, on: id, of: machine)
         case .armGuard(let deadline):
             arm(machine, until: deadline)
+        case .confirmGuard(let limit):
+            guard machine.guardian.frozenUntil <= now else { break }
+            queue.insert(
+                .tell(machine.index, life: machine.life, .guardConfirmed(limit)), at: now + 1_000_000)
         case .image(let command):
             perform(command, of: machine)
         case .blobs(let command):

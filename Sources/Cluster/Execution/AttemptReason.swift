@@ -6,6 +6,9 @@ import Model
 /// `TaskOutcome.runTimeIsUp` and "out of memory: ".
 enum AttemptReason {
     static let leaseExpired = "the node's lease expired"
+    static let quorumLost = "\(leaseExpired) because it could not reach a lock quorum"
+    /// Shorter than what the node itself may write on its return, because the longer row wins.
+    static let nodeLost = "its node was lost"
     static let nodeLeft = "its node left the cluster"
     static let nodeDrained = "its node was drained"
     static let nodeRestarted = "its node restarted"

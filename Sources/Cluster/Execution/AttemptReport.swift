@@ -41,7 +41,7 @@ struct AttemptReport {
     func exited(_ exit: ExitStatus, reason: String) -> Ending {
         switch allocation.endCause {
         case .forfeited:
-            forfeited(reason: AttemptReason.leaseExpired)
+            forfeited(reason: leaseReason)
         case .handedBack where allocation.phase == .creating:
             neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
         case .handedBack:
@@ -63,7 +63,11 @@ struct AttemptReport {
 
     /// The container is gone, and its exit status with it.
     func vanished(reason: String) -> Ending {
-        switch allocation.endCause {
+        // The runner knows only that the guard has ended, and not that its deadline had come.
+        let isGuardDue = context.guardDeadline.map { $0 <= context.now } ?? false
+        let isFenced = allocation.isLeaseBound && allocation.started != nil && isGuardDue
+        let reason = isFenced ? leaseReason : reason
+        return switch allocation.endCause {
         case .forfeited:
             forfeited(reason: reason)
         case .handedBack where allocation.phase == .creating:
@@ -176,6 +180,10 @@ struct AttemptReport {
         let write = Action.table(
             chunk.map { .writeChunkAttempt($0, row) } ?? .writeAttempt(id.task, row))
         return phase == .running || phase.isTerminal ? [write, .replicateLog(id)] : [write]
+    }
+
+    private var leaseReason: String {
+        context.isQuorumLost ? AttemptReason.quorumLost : AttemptReason.leaseExpired
     }
 
     private var backoff: Duration {

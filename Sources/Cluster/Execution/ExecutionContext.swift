@@ -7,6 +7,8 @@ struct ExecutionContext {
     let clock: WallClock
     /// Whether the node holds a lease that has not expired.
     let isLeaseHeld: Bool
+    /// Whether it has no lease, and most of the lock's voters are unreachable.
+    let isQuorumLost: Bool
     /// When the guard ends the lease-bound containers, as it was last told.
     let guardDeadline: Instant?
     /// How many pressure reports the machine has sent; see `Stealer.release`.

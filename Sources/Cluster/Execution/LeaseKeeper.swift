@@ -14,7 +14,7 @@ struct LeaseKeeper: Sendable {
     private(set) var needsSession = false
     /// The deadline that the guard was last given.
     private(set) var guardDeadline: Instant?
-    /// A later deadline that the guard has not been given yet.
+    /// A deadline that the guard has not been given yet.
     private var pendingDeadline: Instant?
     /// Whether this node's attempts may still run on another machine, from a copy of its data
     /// directory; true until a session of this process replaces the one that holds them.
@@ -65,6 +65,16 @@ struct LeaseKeeper: Sendable {
     {
         pendingDeadline = deadline
         return armGuardIfSafe(supervisor)
+    }
+
+    /// The lease ends earlier than the guard was told, which must confirm the new deadline.
+    ///
+    /// If the guard can't be told yet, the leader asks again.
+    mutating func leaseShortened(
+        _ limit: LeaseLimit, until deadline: Instant, _ supervisor: ContainerSupervisor
+    ) -> [Action] {
+        let arming = leaseExtended(until: deadline, supervisor)
+        return pendingDeadline == nil ? arming + [.emit(.confirmGuard(limit))] : []
     }
 
     /// Gives the guard its pending deadline, unless a container without a lease may still be alive.

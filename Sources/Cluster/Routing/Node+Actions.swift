@@ -116,6 +116,7 @@ extension Node {
     func executionContext(at now: Instant) -> ExecutionContext {
         ExecutionContext(
             node: id, now: now, clock: clock.wall, isLeaseHeld: lock.holdsLease(at: now),
+            isQuorumLost: !lock.holdsLease(at: now) && QuorumLoss(lock, membership) != nil,
             guardDeadline: lease.guardDeadline, pressureReports: scheduler.stealer.reportCount,
             storesLogs: features.isOpen(.files), storedTrees: trees.stored)
     }

@@ -34,6 +34,8 @@ extension Node {
             trees.setInTouch(true, at: now)
             perform(lease.leaseExtended(until: leaseEnd, supervisor), at: now, emit: emit)
             emit(.observe(.leaseExtended(session, until: leaseEnd)))
+        case .leaseShortened(let limit, let end):
+            perform(lease.leaseShortened(limit, until: end, supervisor), at: now, emit: emit)
         case .sessionLapsed(let session): leaseExpired(session, at: now, emit: emit)
         case .gone(let node, _, let claims): sessionExpired(of: node, claims, at: now, emit: emit)
 

@@ -46,6 +46,9 @@ struct HolderIndex: Sendable {
     /// What `node` holds.
     subscript(node: NodeID) -> Usage { usages[node] ?? Usage() }
 
+    /// The nodes that hold tasks, sorted.
+    var nodes: [NodeID] { usages.filter { $0.value.count > 0 }.keys.sorted() }
+
     /// The tasks that `node` holds, sorted.
     func tasks(of node: NodeID) -> [TaskID] { (tasksByNode[node] ?? []).sorted() }
 

@@ -1,4 +1,5 @@
 package import Gossip
+package import Lock
 package import Model
 
 /// Everything that a node can ask of its surroundings.
@@ -21,6 +22,9 @@ package enum NodeEffect: Sendable {
     /// Have every container whose task stops on a partition end at this instant, whatever becomes of
     /// the daemon; until the first one is given, no such container may be made.
     case armGuard(until: Instant)
+    /// Answer `guardConfirmed` once the guard has the deadline that it was given last, or if there is
+    /// no guard; do not answer if that is uncertain.
+    indirect case confirmGuard(LeaseLimit)
     /// Read a log of this node from there on; wait for output up to the given time when there
     /// is none yet, then answer `logRead` in any case.
     case readLog(LogReadID, ContainerID, LogStart, waitAtMost: Duration)

@@ -1,4 +1,5 @@
 package import Cron
+package import Lock
 package import Model
 
 /// Everything that can happen to a node.
@@ -13,6 +14,8 @@ package enum NodeEvent: Sendable {
     case persistFailed(PersistTicket, reason: String)
     /// The container runtime tells about a container.
     case container(ContainerID, ContainerEvent)
+    /// The answer to `confirmGuard`.
+    indirect case guardConfirmed(LeaseLimit)
     /// A client asks for something; exactly one `reply` with this ID will follow.
     case request(RequestID, NodeRequest)
     /// An excerpt of a log of this node was read, or could not be (`nil`: there is no such log).

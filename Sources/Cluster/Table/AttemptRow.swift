@@ -1,7 +1,9 @@
 import CRDT
 package import Model
 
-/// One attempt at a task: written by its holder alone, joined whole under a total order.
+/// One attempt at a task: written by its holder, joined whole under a total order.
+///
+/// The one exception is the `lost` row of `ReleasedClaims`.
 package struct AttemptRow: Hashable, Sendable {
     /// How far an attempt has come; a later phase outranks an earlier one.
     package enum Phase: UInt8, Hashable, Comparable, Sendable, CaseIterable {

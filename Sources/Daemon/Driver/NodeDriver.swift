@@ -248,6 +248,9 @@ final class NodeDriver: @unchecked Sendable {
             runner?.perform(id, command)
         case .armGuard(let deadline):
             runner?.arm(until: deadline)
+        case .confirmGuard(let limit):
+            let answer: @Sendable () -> Void = { [self] in report(.guardConfirmed(limit)) }
+            if let runner { runner.confirmGuard(then: answer) } else { answer() }
         case .readLog(let read, let id, let start, let wait):
             readLog(read, id, start, wait)
         case .logCopy(let id, let command):

@@ -48,6 +48,8 @@ struct LeaseClient: Sendable {
     private var leaseLength: Duration
     /// The claims of the session, as far as this node was told.
     private var claims: Set<ContainerID> = []
+    /// A shorter length that the leader waits to hear of, and whether the guard has its deadline.
+    private var adoption: (limit: LeaseLimit, isGuarded: Bool)?
     /// Whether nothing on disk says yet which machine the disk is on.
     private var needsMachineMark = false
 
@@ -211,16 +213,57 @@ struct LeaseClient: Sendable {
         if configuration.mutation.isOn(.revivesLapsed), current == nil, lastSession == id {
             current = LockSession(id: id, leaseUntil: .zero)
         }
-        guard let current, current.id == id, let sentAt = renewals.finish(number) else { return }
-        leaseLength = length
-        renewals.scheduleNext(at: sentAt + renewalInterval)
+        guard let current, current.id == id, let sent = renewals.finish(number) else { return }
+        leaseLength = min(length, sent.lengthMax)
+        renewals.scheduleNext(at: sent.sentAt + renewalInterval)
         // The holder counts from the sending. The leader counts from a later moment.
-        let start = configuration.mutation.isOn(.countsFromAnswer) ? now : sentAt
+        let start = configuration.mutation.isOn(.countsFromAnswer) ? now : sent.sentAt
         let extended = LockSession(id: id, leaseUntil: start + trustedLength)
         guard extended.leaseUntil > current.leaseUntil else { return }
         session = extended
         store(extended, writes: &writes, emit: emit)
         emit(.leaseExtended(id, until: extended.leaseUntil))
+    }
+
+    // MARK: Shortening the lease
+
+    /// Trusts the lease for no longer than the limit's length from now, and has the guard told.
+    ///
+    /// Returns whether the lease ends earlier than before; renew it then. A session from the disk is
+    /// left alone, since another process may hold it too. So is any session if the length is below this
+    /// node's own setting.
+    mutating func adopt(
+        _ limit: LeaseLimit, writes: inout LockWriteQueue, at now: Instant,
+        emit: (LockEffect) -> Void
+    ) -> Bool {
+        guard let current = usableSession, current.id == limit.session, renewals.due != nil,
+            limit.length >= configuration.leaseLength
+        else { return false }
+        let mutation = configuration.mutation
+        if !mutation.isOn(.extendsShortened) { renewals.limitUnanswered(to: limit.length) }
+        let end = min(current.leaseUntil, now + LockConfiguration.holderLease(limit.length))
+        if end < current.leaseUntil {
+            let shortened = LockSession(id: current.id, leaseUntil: end)
+            (session, leaseLength) = (shortened, limit.length)
+            store(shortened, writes: &writes, emit: emit)
+        }
+        adoption = (limit, isGuarded: mutation.isOn(.confirmsBeforeGuard))
+        emit(.leaseShortened(limit, until: end))
+        return end < current.leaseUntil
+    }
+
+    /// The guard has the deadline of this limit.
+    mutating func guardConfirmed(_ limit: LeaseLimit) {
+        if adoption?.limit == limit { adoption?.isGuarded = true }
+    }
+
+    /// Returns the limit, once, when neither the guard nor a restarted daemon can outlast it.
+    mutating func takeAdoptedLimit(writes: LockWriteQueue) -> LeaseLimit? {
+        guard adoption?.isGuarded == true,
+            writes.count(ofRow: LockSessionRow.key) == 0
+                || configuration.mutation.isOn(.confirmsBeforeDisk)
+        else { return nil }
+        return adoption.take()?.limit
     }
 
     // MARK: Queries
@@ -317,7 +360,7 @@ struct LeaseClient: Sendable {
         emit(.released(claim.task, claim.token))
     }
 
-    /// Nothing waits for this write: an older row only ends the lease earlier after a restart.
+    /// Only a shortened lease waits for this write: otherwise an older row ends the lease earlier.
     private mutating func store(
         _ session: LockSession, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {

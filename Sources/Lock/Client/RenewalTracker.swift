@@ -11,6 +11,14 @@ struct RenewalTracker: Sendable {
         let batchDelay: Duration
     }
 
+    /// A renewal that was sent and has no answer yet.
+    struct Sent: Sendable {
+        let sentAt: Instant
+        let recipient: NodeID?
+        /// The longest lease that its answer can give.
+        var lengthMax = LockConfiguration.leaseLengthMax
+    }
+
     /// How many unanswered renewals are remembered.
     private static let unansweredMax = 16
 
@@ -22,7 +30,7 @@ struct RenewalTracker: Sendable {
     private(set) var lastNumber: UInt64 = 0
     /// Whether the latest renewal is unanswered.
     private(set) var isAwaited = false
-    private var unanswered: [UInt64: (sentAt: Instant, recipient: NodeID?)] = [:]
+    private var unanswered: [UInt64: Sent] = [:]
     /// Whether the next renewal must not wait to be batched.
     private var isUrgent = true
     /// When the latest renewal times out.
@@ -90,7 +98,7 @@ struct RenewalTracker: Sendable {
         let attempt = Attempt(
             number: lastNumber, isRetry: isAwaited,
             batchDelay: isAwaited || isUrgent ? .zero : batchDelay)
-        unanswered[lastNumber] = (now, recipient)
+        unanswered[lastNumber] = Sent(sentAt: now, recipient: recipient)
         if unanswered.count > Self.unansweredMax, let oldest = unanswered.keys.min() {
             unanswered[oldest] = nil
         }
@@ -110,14 +118,21 @@ struct RenewalTracker: Sendable {
 
     /// Records an answer.
     ///
-    /// Returns when the renewal was sent, or `nil` if it is not outstanding.
-    mutating func finish(_ number: UInt64) -> Instant? {
-        guard let sentAt = unanswered.removeValue(forKey: number)?.sentAt else { return nil }
+    /// Returns the renewal, or `nil` if it is not outstanding.
+    mutating func finish(_ number: UInt64) -> Sent? {
+        guard let sent = unanswered.removeValue(forKey: number) else { return nil }
         if number == lastNumber {
             isAwaited = false
             redirects = 0
         }
-        return sentAt
+        return sent
+    }
+
+    /// Limits what the renewals in flight can give: their answers may be from before leases got shorter.
+    mutating func limitUnanswered(to length: Duration) {
+        unanswered = unanswered.mapValues {
+            Sent(sentAt: $0.sentAt, recipient: $0.recipient, lengthMax: min($0.lengthMax, length))
+        }
     }
 
     /// Schedules the next regular renewal, unless renewals are paused or one is in flight.

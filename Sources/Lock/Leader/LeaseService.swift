@@ -88,6 +88,10 @@ struct LeaseService: Sendable {
     private var reads: [UInt64: Renewal] = [:]
     /// When the lease length last changed under this leader.
     private var lengthChangedAt: Instant?
+    /// How often it has changed under this leader.
+    private var lengthChangeCount: UInt64 = 0
+    /// When the holders of longer leases were last asked to shorten them.
+    private var limitsRequestedAt: Instant?
     private var lastContext: UInt64 = 0
     private var lastOwnSequence: UInt64 = 0
 
@@ -155,7 +159,10 @@ struct LeaseService: Sendable {
             unapplied[request.client] = nil
         }
         for operation in request.operations {
-            if case .setLeaseLength = operation { lengthChangedAt = now }
+            if case .setLeaseLength = operation {
+                lengthChangedAt = now
+                lengthChangeCount += 1
+            }
             finish(operation)
         }
         let predecessor = replaced.removeValue(forKey: Requester(of: request))
@@ -212,6 +219,64 @@ struct LeaseService: Sendable {
         expiries[session] = max(expiry(of: session, in: table), until)
     }
 
+    // MARK: Shortening leases
+
+    /// The holders that may trust a lease for longer than the current length, and what to ask of each.
+    ///
+    /// They are in order of sessions, and are asked once per request timeout.
+    mutating func limitsToRequest(log: ReplicatedLog, at now: Instant) -> [(NodeID, LeaseLimit)] {
+        guard log.table.longestLease > log.table.leaseLength,
+            limitsRequestedAt.map({ now - $0 >= configuration.requestTimeout }) ?? true
+        else { return [] }
+        limitsRequestedAt = now
+        var limits: [(NodeID, LeaseLimit)] = []
+        for (id, session) in log.table.sessions.sorted(by: { $0.key < $1.key })
+        where !isPromiseShort(id, in: log.table, at: now) {
+            guard mayShorten(id, of: session.node, in: log.table) else { continue }
+            let limit = LeaseLimit(
+                session: id, length: log.table.leaseLength, nonce: limitNonce(log: log),
+                leader: identity.node)
+            limits.append((session.node, limit))
+            if configuration.mutation.isOn(.shortensUnconfirmed) {
+                limitConfirmed(id, by: session.node, nonce: limit.nonce, log: log, at: now)
+            }
+        }
+        return limits
+    }
+
+    /// Takes back a longer promise, because holder and guard have adopted the current length.
+    ///
+    /// The nonce shows that they did so at this leader's request, and that no longer lease has been
+    /// granted since.
+    mutating func limitConfirmed(
+        _ session: SessionID, by node: NodeID, nonce: UInt64, log: ReplicatedLog, at now: Instant
+    ) {
+        guard nonce == limitNonce(log: log) || configuration.mutation.isOn(.takesOldConfirmations),
+            limitsRequestedAt != nil, mayShorten(session, of: node, in: log.table)
+        else { return }
+        let until = now + LockConfiguration.leaderLease(log.table.leaseLength)
+        expiries[session] = min(expiry(of: session, in: log.table), until)
+    }
+
+    /// Whether the node speaks for all that this session's promise protects.
+    ///
+    /// A session also outlasts its predecessor's lease for the claims that wait on another machine.
+    private func mayShorten(_ session: SessionID, of node: NodeID, in table: LockTable) -> Bool {
+        table.isCurrent(session, of: node)
+            && (table.waiting[node] == nil || configuration.mutation.isOn(.shortensForCopies))
+    }
+
+    /// Whether this leader knows that a lease ends within the current length from now.
+    private func isPromiseShort(_ session: SessionID, in table: LockTable, at now: Instant) -> Bool
+    {
+        expiries[session].map { $0 <= now + LockConfiguration.leaderLease(table.leaseLength) }
+            ?? false
+    }
+
+    private func limitNonce(log: ReplicatedLog) -> UInt64 {
+        (identity.boot.value ^ log.engine.term << 32) &+ lengthChangeCount
+    }
+
     // MARK: Upkeep
 
     /// Forgets the sessions that have ended, and returns those whose lease is over, sorted.
@@ -225,7 +290,8 @@ struct LeaseService: Sendable {
     /// The change of the lease length that is needed, if any.
     ///
     /// The length is in the log so that all leaders count alike. Once no longer lease from before can
-    /// be valid, the log says so, and later leaders need not wait for one.
+    /// be valid, the log says so, and later leaders need not wait for one. That is when the longer
+    /// length has passed, or earlier if every holder has adopted the shorter one.
     func leaseLengthChange(log: ReplicatedLog, at now: Instant) -> LockOperation? {
         let length =
             log.engine.members.voters.count >= 3
@@ -234,15 +300,40 @@ struct LeaseService: Sendable {
         guard log.table.longestLease > length, log.engine.hasCommittedInTerm else { return nil }
         let start = max(since, lengthChangedAt ?? since)
         let isOver = start + LockConfiguration.leaderLease(log.table.longestLease) <= now
-        return isOver ? .settleLeaseLength : nil
+        return isOver || areAllLeasesShort(in: log.table, at: now) ? .settleLeaseLength : nil
+    }
+
+    /// The leases of a lost generation belong to no session, so nobody can confirm them.
+    private func areAllLeasesShort(in table: LockTable, at now: Instant) -> Bool {
+        let mutation = configuration.mutation
+        guard !table.isRecovering || mutation.isOn(.settlesWhileRecovering) else { return false }
+        return mutation.isOn(.settlesUnconfirmed)
+            || table.sessions.keys.allSatisfy { isPromiseShort($0, in: table, at: now) }
     }
 
     /// Whether a forced generation may start to grant, because all leases of the lost one are over.
     func mayEndRecovery(of table: LockTable, at now: Instant) -> Bool {
-        table.isRecovering && since + LockConfiguration.leaderLease(table.longestLease) <= now
+        recoveryEnd(of: table).map { $0 <= now } ?? false
     }
 
     // MARK: Queries
+
+    /// When all leases of a lost generation are over; `nil` unless the lock waits for that.
+    func recoveryEnd(of table: LockTable) -> Instant? {
+        table.isRecovering ? since + LockConfiguration.leaderLease(table.longestLease) : nil
+    }
+
+    /// When the leases expire of the nodes that hold claims and are not reachable.
+    func expiries(ofHoldersMissingFrom members: MemberDirectory, in table: LockTable)
+        -> [NodeID: Instant]
+    {
+        var ends: [NodeID: Instant] = [:]
+        for (id, session) in table.sessions
+        where !session.claims.isEmpty && !members.isReachable(session.node) {
+            ends[session.node] = max(ends[session.node] ?? .zero, expiry(of: id, in: table))
+        }
+        return ends
+    }
 
     /// Whether a `collect` operation is pending.
     var isCollecting: Bool { maintenance.contains(.collection) }

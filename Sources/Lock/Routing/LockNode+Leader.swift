@@ -105,7 +105,9 @@ extension LockNode {
         guard isLeader, log.engine.hasCommittedInTerm else { return }
         let overdue = leadership?.leases.overdueSessions(in: log.table, at: now) ?? []
         for session in overdue { proposeOwn(.expireSession(session), at: now, emit: emit) }
+        shortenLeases(at: now, emit: emit)
         proposeLeaseLength(at: now, emit: emit)
+        announceCountdowns(at: now, emit: emit)
         if leadership?.leases.mayEndRecovery(of: log.table, at: now) == true {
             proposeOwn(.endRecovery, at: now, emit: emit)
         }

@@ -37,6 +37,7 @@ extension LockNode {
             if let event = log.didPersist(done) { raft(event, at: now, emit: emit) }
         }
         if let forced = recovery.didPersist(upTo: ticket) { start(forced, at: now, emit: emit) }
+        confirmLimitIfAdopted(at: now, emit: emit)
     }
 
     /// The log or a leader has told this node who votes.

@@ -81,6 +81,14 @@ extension LockNode {
                 session, number: number, length: length, writes: &writes, at: now, emit: emit)
         case .renewalRefused(let session, _):
             client.sessionRefused(session, writes: &writes, emit: emit)
+        case .limitLease(let session, let length, let nonce):
+            let limit = LeaseLimit(session: session, length: length, nonce: nonce, leader: sender)
+            adopt(limit, at: now, emit: emit)
+        case .leaseLimited(let session, let nonce):
+            leadership?.leases.limitConfirmed(session, by: sender, nonce: nonce, log: log, at: now)
+        case .countdowns(let announcement):
+            guard !isLeader, sender == leader || voters.contains(sender) else { break }
+            countdowns.receive(announcement, at: now)
         case .leaving:
             serveDeparture(of: sender, at: now, emit: emit)
         case .departed:

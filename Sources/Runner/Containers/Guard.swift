@@ -55,6 +55,16 @@ final class Guard: @unchecked Sendable {
         }
     }
 
+    /// Whether no container can outlive the wanted deadline: the guard has it, or there is no guard.
+    func confirm() -> Bool {
+        lock.withLock {
+            guard !isReleased else { return false }
+            // Any other failure to connect may hide a guard with a later deadline.
+            if connection < 0, !reach() { return errno == ENOENT || errno == ECONNREFUSED }
+            return (try? armAsWanted()) != nil
+        }
+    }
+
     /// Makes a PID namespace for a container; with a user namespace above it, if wanted.
     ///
     /// - Throws: `RunnerError` when the lease is over, or there is no guard to be had.

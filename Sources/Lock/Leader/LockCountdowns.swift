@@ -1,0 +1,74 @@
+import Model
+
+/// How long the lock's timed waits still last: a recovery, and the leases of unreachable holders.
+///
+/// Only the leader knows these times, so it announces them to all members. They are shown to people,
+/// and no decision depends on them.
+struct LockCountdowns: Sendable {
+    /// The times that are left at one moment.
+    struct Announcement: Hashable, Sendable {
+        /// An unreachable node that holds tasks, and the time until its lease expires.
+        struct Lease: Hashable, Sendable {
+            var node: NodeID
+            var left: Duration
+        }
+
+        /// Until a forced generation grants tasks; `nil` if it does, or none was forced.
+        var recoveryLeft: Duration?
+        /// In order of node IDs.
+        var leases: [Lease] = []
+    }
+
+    /// How many leases are announced; that many fit a datagram.
+    static let leasesMax = 40
+    /// The pause between announcements, in request timeouts, if the times have changed and if not.
+    private static let pauses = (changed: 2, unchanged: 5)
+    /// After how many request timeouts without an announcement the times are dropped.
+    private static let validity = 16
+
+    private let requestTimeout: Duration
+    private(set) var recoveryEnd: Instant?
+    private(set) var leaseEnds: [NodeID: Instant] = [:]
+    private var updatedAt: Instant = .zero
+    private var announcedAt: Instant?
+    /// Whether the leader's times differ from those that it announced last.
+    private var hasChanged = false
+
+    init(requestTimeout: Duration) { self.requestTimeout = requestTimeout }
+
+    /// Takes the leader's own times, and returns an announcement if one is due.
+    mutating func lead(recoveryEnd: Instant?, leaseEnds: [NodeID: Instant], at now: Instant)
+        -> Announcement?
+    {
+        if (recoveryEnd, leaseEnds) != (self.recoveryEnd, self.leaseEnds) { hasChanged = true }
+        (self.recoveryEnd, self.leaseEnds, updatedAt) = (recoveryEnd, leaseEnds, now)
+        let pause = requestTimeout * (hasChanged ? Self.pauses.changed : Self.pauses.unchanged)
+        guard recoveryEnd != nil || !leaseEnds.isEmpty,
+            announcedAt.map({ now - $0 >= pause }) ?? true
+        else { return nil }
+        (announcedAt, hasChanged) = (now, false)
+        func left(until end: Instant) -> Duration {
+            min(max(end - now, .zero), LockConfiguration.leaseLengthMax)
+        }
+        let leases = leaseEnds.sorted { $0.key < $1.key }.prefix(Self.leasesMax)
+        return Announcement(
+            recoveryLeft: recoveryEnd.map(left),
+            leases: leases.map { Announcement.Lease(node: $0.key, left: left(until: $0.value)) })
+    }
+
+    /// Takes a leader's announcement.
+    mutating func receive(_ announcement: Announcement, at now: Instant) {
+        recoveryEnd = announcement.recoveryLeft.map { now + $0 }
+        leaseEnds = Dictionary(
+            announcement.leases.map { ($0.node, now + $0.left) }, uniquingKeysWith: max)
+        updatedAt = now
+    }
+
+    /// Drops a recovery that is over, and all times if no leader has repeated them.
+    mutating func expire(at now: Instant) {
+        guard recoveryEnd != nil || !leaseEnds.isEmpty else { return }
+        let isStale = now - updatedAt > requestTimeout * Self.validity
+        if isStale { leaseEnds = [:] }
+        if isStale || recoveryEnd ?? now <= now { recoveryEnd = nil }
+    }
+}
