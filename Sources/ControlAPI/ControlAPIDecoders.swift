@@ -49,6 +49,7 @@ package enum ControlAPIDecoders {
         json(PullRequest.self),
         json(QueueHistoryView.self),
         json(QueueSampleView.self),
+        json(RecoveryView.self),
         json(ResourceView.self),
         json(RetryRequest.self),
         json(ScheduleRunView.self),
@@ -74,6 +75,7 @@ package enum ControlAPIDecoders {
         json(TreeView.self) { _ = try? $0.tree() },
         json(UsageReport.self),
         json(UsageView.self),
+        json(WaitView.self) { _ = $0.text },
         json(WhyView.self),
         ByteDecoder(String(reflecting: UnknownFields.self), .unwritten) { bytes in
             _ = try JSONDecoder().decode(

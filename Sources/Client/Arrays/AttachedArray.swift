@@ -48,7 +48,8 @@ final class AttachedArray {
         if isTagged { printer.tag = { [self] in try entry(of: $0) ?? "\($0)" } }
         printer.memberFailed = { [self] in try report($0, $1) }
         var output = ArrayOutput(of: array.id, connection, keepsOrder: keepsOrder, printer: printer)
-        let hint = QueueHint.begin(for: array.id, hasParents: submission.hasParents, connection)
+        let hint = QueueHint.begin(
+            for: array.id, told: array.waiting, hasParents: submission.hasParents, connection)
         defer { hint.cancel() }
         let ended: TaskView
         do {

@@ -79,7 +79,9 @@ struct Attachment {
     /// Follows the task to its end, over broken connections and restarts of the node.
     func follow() async throws -> Ending {
         let hint =
-            isInteractive ? QueueHint.begin(for: task, hasParents: hasParents, connection) : nil
+            isInteractive
+            ? QueueHint.begin(for: task, told: announcedWait, hasParents: hasParents, connection)
+            : nil
         defer { hint?.cancel() }
         var progress = Progress()
         progress.stamps = stamps

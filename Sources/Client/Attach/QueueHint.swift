@@ -2,45 +2,61 @@ import ControlAPI
 import Model
 import NIOHTTP1
 
-/// Tells the user of an attached run why nothing happens yet.
-enum QueueHint {
-    /// How long a task may wait for a node before its user is told where to look.
-    private static let delay: Duration = .seconds(5)
+/// Tells the user of an attached run why nothing happens, whenever the task's node gives a new reason.
+struct QueueHint {
+    /// The pause between two looks at the task; shorter waits are not worth a word.
+    private static let interval: Duration = .seconds(5)
+    /// Waits that every task passes through, and that are told only if two looks in a row find them.
+    private static let passingKinds = ["turn", "fetch"]
+    /// Waits that are normal for the other members of an array that runs.
+    private static let busyKinds = ["turn", "fetch", "no_room", "array_limit"]
 
-    /// Watches a task that was just submitted, until it starts or the returned task is canceled.
-    static func begin(for task: String, hasParents: Bool, _ connection: Connection)
+    /// What the user was told last.
+    private var told: WaitView?
+    private var lastKind: String? = "turn"
+
+    /// Starts with the wait that the answer to the submission has announced, if any.
+    init(told: WaitView?) { self.told = told }
+
+    /// Watches a task that was just submitted, until the returned task is canceled.
+    static func begin(for task: String, told: WaitView?, hasParents: Bool, _ connection: Connection)
         -> Task<Void, Never>
     {
-        Task { try? await watch(task, hasParents: hasParents, connection) }
+        Task {
+            var hint = QueueHint(told: told)
+            if !hasParents { try? await Task.sleep(for: interval) }
+            while !Task.isCancelled {
+                let view = try? await connection.ask(.GET, APIPaths.task(task), as: TaskView.self)
+                if let line = view.flatMap({ hint.line(for: $0) }) { Output.error("client: \(line)") }
+                try? await Task.sleep(for: interval)
+            }
+        }
     }
 
-    /// Which parent a task waits for; `nil` if it waits for none.
-    static func awaited(by task: TaskView) -> String? {
-        let open = (task.dependencies ?? []).filter { !$0.met }
-        guard !task.isTerminal, let first = open.first else { return nil }
-        let otherCount = Set(open.map(\.task)).count - 1
-        return "waiting for task \(first.task) to \(first.awaitedEnd)"
-            + (otherCount > 0 ? ", and for \(otherCount) more; see: client status \(task.id)" : "")
+    /// What to say after another look at the task; `nil` if there is no news.
+    mutating func line(for task: TaskView) -> String? {
+        let wait = task.shownWait
+        defer { lastKind = wait?.kind }
+        guard let wait, !task.isTerminal else {
+            told = nil
+            return nil
+        }
+        if task.state == "running", Self.busyKinds.contains(wait.kind) { return nil }
+        if Self.passingKinds.contains(wait.kind), lastKind != wait.kind { return nil }
+        guard wait.reason != told?.reason else { return nil }
+        told = wait
+        let hasDetails = ["turn", "no_room"].contains(wait.kind)
+        return wait.text + (hasDetails ? "; see: client why \(task.id)" : "")
     }
+}
 
-    private static func watch(_ task: String, hasParents: Bool, _ connection: Connection)
-        async throws
-    {
-        func look() async throws -> TaskView {
-            try await connection.ask(.GET, APIPaths.task(task), as: TaskView.self)
-        }
-        var told: String?
-        while hasParents, let text = awaited(by: try await look()) {
-            if text != told { Output.error("client: \(text)") }
-            told = text
-            try await Task.sleep(for: delay)
-        }
-        try await Task.sleep(for: delay)
-        if let start = WallTime(api: try await look().spec?.notBefore), start + delay > .now {
-            try await Task.sleep(for: start + delay - .now)
-        }
-        guard try await look().state == "queued" else { return }
-        Output.error("client: no node has claimed the task yet; see: client why \(task)")
+extension TaskView {
+    /// Why the task waits; a node of an earlier version says less.
+    var shownWait: WaitView? {
+        if let waiting { return waiting }
+        if let waitsFor { return WaitView(kind: "", reason: waitsFor) }
+        guard state == "queued", !cancelRequested else { return nil }
+        return WaitView(kind: "turn", reason: "no node has claimed the task yet")
     }
 }
 

@@ -101,7 +101,9 @@ struct ListCommand: AsyncParsableCommand {
     /// that is out of reach.
     static func shownState(of task: TaskView) -> String {
         if task.unconfirmed { return "\(task.state) (unconfirmed)" }
-        if task.waitsFor != nil, task.state != "queued", !task.isTerminal {
+        // An array also waits while it runs, for example at its --max-parallel.
+        let isNodeAway = task.array == nil || task.waitsFor?.hasPrefix("member ") == true
+        if task.waitsFor != nil, isNodeAway, task.state != "queued", !task.isTerminal {
             return "\(task.state) (unreachable)"
         }
         return task.cancelRequested && !task.isTerminal ? "\(task.state) (canceling)" : task.state

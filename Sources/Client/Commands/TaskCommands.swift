@@ -214,7 +214,8 @@ struct WhyCommand: AsyncParsableCommand {
         commandName: "why", abstract: "Explain why a task is still queued.",
         discussion: """
             Shows, for each node, why it has not claimed the task: for example, which parent \
-            the task waits for. Then shows what is ahead of the task in the queue.
+            the task waits for. Then shows the reason for the whole cluster, with the remedy and \
+            the time left where they are known, and what is ahead of the task in the queue.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -236,9 +237,9 @@ struct WhyCommand: AsyncParsableCommand {
             var table = Table(header: ["NODE", "REASON"])
             table.rows += reasons.map { [$0.node, $0.reason] }
             for line in table.lines { Output.line(line) }
-            guard let ahead = reasons.first?.ahead else { break }
-            Output.line("")
-            Output.line("Ahead of this task: \(ahead).")
+            var summary = StatusPage.lines(of: reasons.first?.waiting.map(StatusPage.fields) ?? [])
+            if let ahead = reasons.first?.ahead { summary.append("Ahead of this task: \(ahead).") }
+            for line in summary.isEmpty ? [] : [""] + summary { Output.line(line) }
         }
     }
 }

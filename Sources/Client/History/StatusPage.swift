@@ -35,7 +35,7 @@ struct StatusPage {
         if let runLine { lines.append(runLine) }
         if !task.reason.isEmpty { lines.append(task.reason) }
         if let usage = task.usage { lines.append(UsageText.line(usage)) }
-        if let waitsFor = task.waitsFor { lines.append(waitsFor) }
+        if let wait = task.waiting?.text ?? task.waitsFor { lines.append(wait) }
         lines += StatusPage.lines(of: queueFields + arrayFields + dependencyFields + files)
         return task.attempts.isEmpty ? lines : lines + [""] + TaskTable.lines(of: task.attempts)
     }
@@ -55,15 +55,27 @@ struct StatusPage {
         var state = ListCommand.shownState(of: task)
         if let code = task.exitCode { state += ", exit code \(code)" }
         if task.outOfMemory { state += ", out of memory" }
-        let isWaiting = task.state == "queued" && task.waitsFor == nil
         return [
             ("Task", task.id), ("Name", task.name),
             ("Labels", task.labels?.joined(separator: ", ")), ("State", state),
             ("Reason", task.reason),
-            ("Waiting", isWaiting ? "for a node; see: \(command("why", shortID))" : task.waitsFor),
+        ] + waitFields + [
             ("Command", task.command.map(RunLine.quoted).joined(separator: " ")),
             ("Image", task.spec?.image), ("Node", task.node), ("Submitter", task.submitter),
         ] + queueFields
+    }
+
+    /// `client why` adds each node's reason, and the task's place in the queue.
+    private var waitFields: [Field] {
+        guard let wait = task.shownWait else { return [] }
+        let hasDetails = ["turn", "no_room", "no_eligible_node"].contains(wait.kind)
+        return StatusPage.fields(of: wait)
+            + [("Details", hasDetails ? command("why", shortID) : nil)]
+    }
+
+    /// A wait as `status` and `why` show it.
+    static func fields(of wait: WaitView) -> [Field] {
+        [("Waiting", wait.reason), ("Time left", wait.timeLeft), ("Remedy", wait.remedy)]
     }
 
     /// A priority other than the default, and the schedule that the task is a run of.

@@ -24,7 +24,8 @@ struct AttachedRun {
         let ending: Attachment.Ending
         do {
             ending = try await Attachment(
-                connection: connection, task: task.id, hasParents: submission.hasParents
+                connection: connection, task: task.id, hasParents: submission.hasParents,
+                announcedWait: task.waiting
             ).follow()
         } catch {
             throw await failure(after: error)

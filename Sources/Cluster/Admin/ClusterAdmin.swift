@@ -78,15 +78,15 @@ struct ClusterAdmin: Sendable {
 
     /// Takes in what the lock reports about an operation; other effects are ignored.
     mutating func handle(
-        _ effect: LockEffect, _ membership: inout Membership, _ lock: LockNode
+        _ effect: LockEffect, _ membership: inout Membership, _ lock: LockNode, at now: Instant
     ) -> [Action] {
         switch effect {
         case .amendmentAnswered(.eviction, let answer): eviction.answered(answer, membership)
         case .amendmentAnswered(.succession, let answer): rotation.answered(answer, &membership)
         case .forgotten(let node, let isRefused):
-            forgetting.answered(node, isRefused: isRefused, membership)
+            forgetting.answered(node, isRefused: isRefused, membership, lock, at: now)
         case .generationBegan(let generation): recovery.succeeded(generation)
-        case .recoveryRefused(let obstacle): recovery.refused(obstacle, membership, lock)
+        case .recoveryRefused(let obstacle): recovery.refused(obstacle, membership, lock, at: now)
         default: []
         }
     }
@@ -96,7 +96,7 @@ struct ClusterAdmin: Sendable {
         _ timer: Timer, _ membership: Membership, _ lock: LockNode, at now: Instant
     ) -> [Action] {
         switch timer {
-        case .forgetUnanswered(let node): forgetting.timedOut(node)
+        case .forgetUnanswered(let node): forgetting.timedOut(node, membership, lock)
         case .evictionUnanswered(let request): eviction.timedOut(request, membership, lock)
         case .rotationUnanswered(let request): rotation.timedOut(request, membership, lock)
         case .keySaveDue(let key): [KeyRotation.save(key, membership)]

@@ -75,9 +75,10 @@ struct EvictOperation: Sendable {
             waiting.isCommitted
             ? "committed, but has not reached this node yet"
             : QuorumLoss.describeWait(lock, membership)
+        let remedy = waiting.isCommitted ? nil : QuorumLoss(lock, membership)?.remedy
         let text =
             "the eviction of \(names) is \(state); it will complete by itself if this daemon keeps "
-            + "running; check with `client nodes`"
+            + "running\(remedy.map { " and a quorum returns; \($0)" } ?? "; check with `client nodes`")"
         return [.refuse(request, Refusal(.unavailable, text))]
     }
 

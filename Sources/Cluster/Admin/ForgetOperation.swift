@@ -30,18 +30,22 @@ struct ForgetOperation: Sendable {
     }
 
     /// The lock has forgotten the node, or refuses to.
-    mutating func answered(_ node: NodeID, isRefused: Bool, _ membership: Membership) -> [Action] {
+    mutating func answered(
+        _ node: NodeID, isRefused: Bool, _ membership: Membership, _ lock: LockNode, at now: Instant
+    ) -> [Action] {
         guard isRefused else { return finish(node, .accepted) }
+        let left = lock.recoveryLeft(at: now) ?? lock.leaseLeft(of: node, at: now)
         let text =
             "node \(membership.displayName(of: node)) still holds a lease, and its tasks may be "
             + "running; try again when the lease has expired"
+            + (left.map { ", in \($0.secondsRoundedUp) s" } ?? "")
         return finish(node, .refused(Refusal(.conflict, text)))
     }
 
     /// The lock has not answered; it may still forget the node.
-    mutating func timedOut(_ node: NodeID) -> [Action] {
-        let text =
-            "the lock has no quorum: a majority of its voters does not answer; try again later"
+    mutating func timedOut(_ node: NodeID, _ membership: Membership, _ lock: LockNode) -> [Action] {
+        let remedy = QuorumLoss(lock, membership)?.remedy ?? "try again later"
+        let text = "the lock has no quorum: a majority of its voters does not answer; \(remedy)"
         return finish(node, .refused(Refusal(.unavailable, text)))
     }
 

@@ -20,7 +20,7 @@ struct RecoverOperation: Sendable {
                 .conflict, "this node is already recovering the lock, or is shutting down")
         }
         if let obstacle = lock.hindranceToRecovery(at: now) {
-            throw Refusal(.conflict, describe(obstacle, membership, lock))
+            throw Refusal(.conflict, describe(obstacle, membership, lock, at: now))
         }
         self.request = request
         return [.lock(.recover(LockRecovery(from: table, amendments: membership.amendments)))]
@@ -35,14 +35,14 @@ struct RecoverOperation: Sendable {
 
     /// The poll of the other members has found a reason not to recover.
     mutating func refused(
-        _ obstacle: RecoveryRefusal, _ membership: Membership, _ lock: LockNode
+        _ obstacle: RecoveryRefusal, _ membership: Membership, _ lock: LockNode, at now: Instant
     ) -> [Action] {
         guard let request = request.take() else { return [] }
-        return [.refuse(request, Refusal(.conflict, describe(obstacle, membership, lock)))]
+        return [.refuse(request, Refusal(.conflict, describe(obstacle, membership, lock, at: now)))]
     }
 
     private func describe(
-        _ obstacle: RecoveryRefusal, _ membership: Membership, _ lock: LockNode
+        _ obstacle: RecoveryRefusal, _ membership: Membership, _ lock: LockNode, at now: Instant
     ) -> String {
         let name = membership.displayName
         switch obstacle {
@@ -67,9 +67,12 @@ struct RecoverOperation: Sendable {
                 + "are never two locks; run it there, or stop that daemon first"
         case .inTouch(let node):
             let subject = node == membership.id ? "this node" : "node \(name(node))"
+            let left = node == membership.id ? lock.session.map { $0.leaseUntil - now } : nil
+            let when = left.map { "in \($0.secondsRoundedUp) s, when its lease has expired" }
             return
                 "\(subject) has had recent contact with a majority of the lock's voters; recover "
-                + "only if they are lost for good, and in that case try again in a few minutes"
+                + "only if they are lost for good, and in that case try again "
+                + (when ?? "in a few minutes")
         case .silent(let node):
             return "node \(name(node)) is reachable, but has not confirmed that the lock may be "
                 + "recovered; try again, or stop its daemon first"

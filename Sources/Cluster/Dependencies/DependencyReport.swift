@@ -13,15 +13,11 @@ struct DependencyReport {
     let scheduleObstacle: String?
     /// Why this node takes no time as reached, if it knows that its clock differs from others.
     let clockProblem: String?
+    /// This node's time of day; `nil` where no time left is wanted.
+    let wallTime: WallTime?
 
-    /// Adds the dependencies to a status, and those that the task waits for.
-    func complete(_ status: inout TaskStatus) {
-        if !record.spec.dependencies.isEmpty { status.dependencies = statuses }
-        guard let obstacle else { return }
-        status.waitsFor = status.waitsFor.map { "\(obstacle); \($0)" } ?? obstacle
-    }
-
-    private var statuses: [DependencyStatus] {
+    /// What each dependency has come to.
+    var statuses: [DependencyStatus] {
         let wasMet = record.latestAttempt != nil || gate.verdict(of: record) == .met
         return record.spec.dependencies.map { dependency in
             let parent = table.record(dependency.parent)
@@ -33,12 +29,18 @@ struct DependencyReport {
     }
 
     /// Which start time and which parents keep a queued task from starting; `nil` when none does.
-    var obstacle: String? {
+    var wait: WaitReason? {
         guard record.state == .queued, !record.isCancelRequested else { return nil }
-        if let scheduleObstacle { return scheduleObstacle }
-        guard let time = gate.delays.awaitedTime(of: record) else { return awaitedParents }
-        return ["the task waits until \(time.secondsText)", awaitedParents, clockProblem]
-            .compactMap { $0 }.joined(separator: "; ")
+        if let scheduleObstacle { return WaitReason(.schedule, scheduleObstacle) }
+        let parents = awaitedParents.map { WaitReason(.parents, $0) }
+        guard let time = gate.delays.awaitedTime(of: record) else { return parents }
+        let start = WaitReason(
+            .startTime, "the task waits until \(time.secondsText)",
+            timeLeft: wallTime.map { max(time - $0, .zero) })
+        let clock = clockProblem.map {
+            WaitReason(.startTime, $0, remedy: "synchronize the nodes' clocks")
+        }
+        return WaitReason(allOf: [start, parents, clock])
     }
 
     private var awaitedParents: String? {

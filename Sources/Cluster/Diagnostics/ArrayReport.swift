@@ -44,24 +44,30 @@ struct ArrayReport {
         return ChunkID(array: array.names.array, number: number)
     }
 
+    /// The first chunk that is not closed, while the array is open.
+    var lowestOpenChunk: ChunkID? {
+        guard array.outcome == nil else { return nil }
+        return ChunkID(array: array.names.array, number: array.progress.closed.firstMissing(from: 0))
+    }
+
+    /// The wait of the members that `--max-parallel` holds back.
+    var limitWait: WaitReason? {
+        guard array.outcome == nil, !array.isStopped else { return nil }
+        return parallelLimit.map { WaitReason(.arrayLimit, $0) }
+    }
+
     /// Completes the status of the array's record, or of one of its chunks.
     ///
-    /// `row` gives the status of a chunk's row: the array shows what holds up its lowest open one.
+    /// `row` gives the status of a chunk's row: the array shows why its lowest open one did not start.
     func complete(_ task: inout TaskStatus, row: (ChunkID) -> TaskStatus?) {
         if let chunk = task.spec.chunk { return complete(chunk: &task, number: chunk.number) }
         task.array = status
         task.started = array.started
         task.isUnconfirmed = array.outcome != nil && !array.hasEnded
         if array.isRunning { task.state = .running }
-        guard array.outcome == nil else { return }
-        let lowest = array.progress.closed.firstMissing(from: 0)
-        if let chunk = row(ChunkID(array: task.id, number: lowest)), !chunk.state.isTerminal {
-            if chunk.started == nil { task.reason = lastFailureToStart(of: chunk) }
-            if let member = chunk.spec.chunk?.indices.first, let cause = chunk.waitsFor {
-                task.waitsFor = task.waitsFor ?? "member \(member): \(cause)"
-            }
+        if let chunk = lowestOpenChunk.flatMap(row), !chunk.state.isTerminal, chunk.started == nil {
+            task.reason = lastFailureToStart(of: chunk)
         }
-        if !array.isStopped { task.waitsFor = task.waitsFor ?? parallelLimit }
     }
 
     private func complete(chunk task: inout TaskStatus, number: Int) {

@@ -52,6 +52,16 @@ struct OperatorWarnings: Sendable {
         return [.notice(.warning, text)]
     }
 
+    /// This node has joined: as the second one, it gets no vote.
+    func joined(_ membership: Membership) -> [Action] {
+        let others = membership.members.filter { $0.id != node && $0.state.isInReach }
+        guard others.count == 1, let voter = others.first?.name else { return [] }
+        let text =
+            "a cluster of two nodes does not survive the loss of \(voter), its only voter: tasks "
+            + "would stop until it returns or you run 'daemon recover-lock'; add a third node"
+        return [.notice(.warning, text)]
+    }
+
     /// The disk refused a write.
     mutating func writeFailed(_ reason: String, at now: Instant) -> [Action] {
         diskFailures += 1

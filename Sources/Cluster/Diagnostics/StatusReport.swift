@@ -30,10 +30,7 @@ enum StatusReport {
     }
 
     /// One task, with its attempts.
-    static func task(
-        _ record: TaskRecord, _ quorumLoss: QuorumLoss?, _ membership: Membership,
-        _ scheduler: Scheduler
-    ) -> TaskStatus {
+    static func task(_ record: TaskRecord, _ membership: Membership) -> TaskStatus {
         let attempt = record.latestAttempt
         let isQueued = record.state == .queued
         let (reason, outputs) = AttemptOutputs.split(
@@ -56,34 +53,7 @@ enum StatusReport {
         if status.state.isTerminal { status.outputs = outputs }
         status.usage = attempt?.usage
         status.attempts = record.attempts.map { self.attempt($0, of: record, membership) }
-        status.waitsFor =
-            isQueued
-            ? quorumLoss?.description : absentHolder(of: record, quorumLoss, membership, scheduler)
         return status
-    }
-
-    /// What happens next to a task whose node is unreachable; `nil` for every other task.
-    static func absentHolder(
-        of record: TaskRecord, _ quorumLoss: QuorumLoss?, _ membership: Membership,
-        _ scheduler: Scheduler
-    ) -> String? {
-        guard !record.state.isTerminal, record.state != .queued,
-            let attempt = record.latestAttempt, let holder = membership.member(attempt.node),
-            !holder.state.isInReach
-        else { return nil }
-        // From a minority, nodes that are working fine look dead.
-        if let quorumLoss { return "its node \(holder.name) is unreachable; \(quorumLoss)" }
-        let cause = "its node \(holder.name) \(MemberState(holder.state).predicate)"
-        if record.spec.onPartition == .wait, holder.state != .evicted {
-            return "\(cause); the task waits for it, or for 'client nodes forget \(holder.name)'"
-        }
-        if record.isCancelRequested {
-            return "\(cause); the task is canceled, and ends when that node's lease expires"
-        }
-        if scheduler.isClaimVoid(record) { return "\(cause); the task waits for another node" }
-        return record.spec.runsAgain(after: .loss, attempt.count)
-            ? "\(cause); the task will run elsewhere when that node's lease expires"
-            : "\(cause); the task will be marked lost when that node's lease expires"
     }
 
     private static func attempt(

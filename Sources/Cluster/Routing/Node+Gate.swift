@@ -1,15 +1,8 @@
 import Gossip
 import Model
 
-/// Routes dependencies and bulk cancels.
+/// Routes bulk cancels.
 extension Node {
-    func dependencies(of record: TaskRecord) -> DependencyReport {
-        DependencyReport(
-            record: record, gate: gate, arrays: arrays, table: table,
-            scheduleObstacle: schedules.obstacle(to: record),
-            clockProblem: clock.agreement.problem(of: configuration.name))
-    }
-
     mutating func cancelAll(
         _ filter: TaskFilter, of submitter: String?, for request: RequestID, at now: Instant
     ) throws(Refusal) -> [Action] {

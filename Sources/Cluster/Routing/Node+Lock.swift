@@ -56,12 +56,12 @@ extension Node {
 
         // Operators' requests
         case .amendmentAnswered, .recoveryRefused:
-            perform(admin.handle(effect, &membership, lock), at: now, emit: emit)
+            perform(admin.handle(effect, &membership, lock, at: now), at: now, emit: emit)
         case .forgotten(let node, let isRefused):
             if !isRefused { forgotten(node, at: now, emit: emit) }
-            perform(admin.handle(effect, &membership, lock), at: now, emit: emit)
+            perform(admin.handle(effect, &membership, lock, at: now), at: now, emit: emit)
         case .generationBegan:
-            perform(admin.handle(effect, &membership, lock), at: now, emit: emit)
+            perform(admin.handle(effect, &membership, lock, at: now), at: now, emit: emit)
             requireSession(at: now, emit: emit)
 
         // Warnings

@@ -21,6 +21,7 @@ extension Node {
             memberChanged(member, at: now, emit: emit)
         case .joined(let sponsor):
             perform(admin.handle(effect, membership), at: now, emit: emit)
+            perform(warnings.joined(membership), at: now, emit: emit)
             shareMembers(at: now, emit: emit)
             lock(.openSession(keeping: [], guide: sponsor), at: now, emit: emit)
         case .joinRefused, .joinUnreachable, .keyRenewed:

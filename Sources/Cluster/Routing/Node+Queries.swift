@@ -46,7 +46,7 @@ extension Node {
     /// What is known about a task; `nil` when there is no such task here.
     package func task(_ id: TaskID) -> TaskStatus? {
         guard let record = table.record(id), record.isTask else { return nil }
-        return status(of: record, QuorumLoss(lock, membership))
+        return WaitReport(untimed: self).status(of: record)
     }
 
     /// What was asked for; far cheaper than `task`.
@@ -58,19 +58,9 @@ extension Node {
     package func tasks(
         from first: TaskID?, in states: Set<TaskState>
     ) -> (found: [TaskStatus], next: TaskID?) {
-        let quorumLoss = QuorumLoss(lock, membership)
         let (records, next) = table.records(from: first, atMost: Node.listedMax)
         let found = records.filter { states.contains(arrays.state(of: $0)) }
-        return (found.map { status(of: $0, quorumLoss) }, next)
-    }
-
-    private func status(of record: TaskRecord, _ quorumLoss: QuorumLoss?) -> TaskStatus {
-        var status = StatusReport.task(record, quorumLoss, membership, scheduler)
-        dependencies(of: record).complete(&status)
-        arrays.report(record.spec.owningArray ?? record.id)?.complete(&status) { chunk in
-            table.chunkRow(chunk).map { StatusReport.task($0, quorumLoss, membership, scheduler) }
-        }
-        return status
+        return (found.map(WaitReport(untimed: self).status), next)
     }
 
     /// How many tasks are known, by their state.
@@ -97,35 +87,14 @@ extension Node {
 
     /// For each member, why it has not taken a task; empty when there is no such task.
     package func why(_ id: TaskID, at now: Instant) -> [NodeVerdict] {
-        guard let record = table.record(id) else { return [] }
-        let position = QueuePosition(of: record, table, arrays, gate, scheduler.holders, membership)
-        return placement(of: record, at: now).verdicts(ahead: position?.text)
-    }
-
-    /// Why no reachable member can run a queued task; `nil` when one may, as far as is known.
-    package func hindranceEverywhere(to id: TaskID, at now: Instant) -> String? {
-        guard let record = table.record(id), record.state == .queued else { return nil }
-        return placement(of: record, at: now).clusterWideObstacle
-    }
-
-    private func placement(of record: TaskRecord, at now: Instant) -> PlacementReport {
-        let quorumLoss = QuorumLoss(lock, membership)
-        let array = arrays.report(record.id)
-        return PlacementReport(
-            record: array?.requeuedChunk.flatMap(table.chunkRow) ?? record,
-            arrayObstacle: array?.obstacle, node: id, members: nodes(at: now), scheduler: scheduler,
-            favored: scheduler.stealer.favored.map { arrays.owner(of: $0) },
-            images: images, quorumLoss: quorumLoss,
-            absentHolder: StatusReport.absentHolder(of: record, quorumLoss, membership, scheduler),
-            awaitedParents: dependencies(of: record).obstacle,
-            isLeaseHeld: lock.holdsLease(at: now), stuckCount: supervisor.stuckCount)
+        WaitReport(self, at: now).verdicts(on: id)
     }
 
     // MARK: Arrays
 
     /// A chunk, by its row or by what the array keeps of it; `nil` when there is no such chunk.
     package func chunk(_ id: ChunkID) -> TaskStatus? {
-        table.chunk(id).map { status(of: $0, QuorumLoss(lock, membership)) }
+        table.chunk(id).map(WaitReport(untimed: self).status)
     }
 
     /// The chunk that a row belongs to; `nil` for any other ID.

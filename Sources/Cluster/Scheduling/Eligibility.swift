@@ -13,7 +13,7 @@ struct Eligibility: Sendable {
 
     /// Why this node can't run the task; `nil` when it can.
     func check(_ spec: TaskSpec) -> Ineligibility? {
-        guard configuration.takesTasks else { return .noRuntime }
+        guard configuration.takesTasks else { return .noTasks }
         if spec.files != nil, configuration.features < .files { return .unknownField("files") }
         if spec.requiredFeatures > configuration.features { return .unknownField("arrays") }
         return Eligibility.check(spec, configuration.labels, configuration.capacity)
@@ -22,15 +22,16 @@ struct Eligibility: Sendable {
     }
 
     /// Why a member can't run the task, by what it advertises; `nil` when no reason is known.
-    static func check(_ spec: TaskSpec, on member: NodeStatus) -> Ineligibility? {
-        // A suspect may accept tasks again in a moment.
-        guard member.isEligible || member.state == .suspect else { return .notAccepting }
+    static func check(_ spec: TaskSpec, on member: NodeMetadata) -> Ineligibility? {
+        // Only a drain and --no-tasks make a member say that it takes no tasks.
+        guard member.isEligible || member.drain != nil else { return .noTasks }
         return check(spec, member.labels, member.capacity)
+            ?? member.drain.map { .drained(state: $0.stateName, reason: $0.reason) }
     }
 
     /// Whether a member advertises all that the task needs.
     static func mayRun(_ spec: TaskSpec, on member: NodeMetadata) -> Bool {
-        member.isEligible && check(spec, member.labels, member.capacity) == nil
+        check(spec, on: member) == nil
     }
 
     /// Whether another live member could run the task once it has room, as far as is known.

@@ -2,10 +2,12 @@ import Model
 
 /// Why a node can't run a task, however much room it has.
 enum Ineligibility: Hashable, Sendable {
-    /// The node has no container runtime.
-    case noRuntime
-    /// The node accepts no tasks: it is draining or leaving, or a peer has not said why.
-    case notAccepting
+    /// The node was started with `--no-tasks`.
+    case noTasks
+    /// The node is starting, shutting down or leaving; only the node itself knows that.
+    case stopping
+    /// An operator has drained the node, or is draining it, perhaps with a reason.
+    case drained(state: String, reason: String)
     /// The task is constrained to a label that the node lacks.
     case missingLabel(String)
     /// The task requests more than the node's whole capacity.
@@ -32,14 +34,20 @@ enum Ineligibility: Hashable, Sendable {
     case noHostUsers
     /// The task has a required field, with this tag, that the node's version does not know.
     case unknownField(String)
+
+    /// Whether resuming the node would lift it.
+    var isDrain: Bool {
+        if case .drained = self { true } else { false }
+    }
 }
 
 extension Ineligibility: CustomStringConvertible {
     /// The reason as a predicate, to follow "the node" or a node's name.
     var description: String {
         switch self {
-        case .noRuntime: "does not accept tasks (no container runtime)"
-        case .notAccepting: "does not accept tasks"
+        case .noTasks: "runs no tasks: it was started with --no-tasks"
+        case .stopping: "does not accept tasks: it is shutting down or leaving"
+        case .drained(let state, let reason): "is \(state)\(reason.isEmpty ? "" : " (\(reason))")"
         case .missingLabel(let label): "does not have the label \(label)"
         case .tooSmall: "is too small: the task requests more than the node's total capacity"
         case .lacksResource(let wanted, offered: 0): "does not have the resource \(wanted.name)"

@@ -146,8 +146,7 @@ package struct TaskStatus: Hashable, Sendable {
     package var usage: ResourceUsage?
     /// Its attempts, oldest first; the newest `TaskRecord.attemptsMax`.
     package var attempts: [AttemptStatus] = []
-    /// What a task that has not ended waits for, when it is not just a node's turn: a quorum of the
-    /// lock, or a node that holds it and is out of reach.
+    /// The reason of the task's standing wait, if it has one; `WaitReport.wait` has every wait in full.
     package var waitsFor: String?
     /// What the attempt that ended it has left in the blob store.
     package var outputs = AttemptOutputs()

@@ -39,6 +39,8 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var attempts: [AttemptView]
     /// What it waits for, while it has not ended and that is more than a node's turn.
     package var waitsFor: String?
+    /// Why it waits, with remedy and time left; only where one task is looked at.
+    package var waiting: WaitView?
     /// When it is run again: `never`, `on-node-loss`, `on-failure[:N]` or `always`.
     package var restart: String
     /// How many attempts it has at most, if that is limited.
@@ -70,7 +72,7 @@ package struct TaskView: Codable, Hashable, Sendable {
     enum CodingKeys: String, CodingKey {
         case id, state, command, node, attempt, token, submitted, started, ended, reason
         case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
-        case submitter, priority, schedule
+        case submitter, priority, schedule, waiting
         case exitCode = "exit_code"
         case outOfMemory = "out_of_memory"
         case cancelRequested = "cancel_requested"
@@ -129,6 +131,7 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encodeIfPresent(array, forKey: .array)
         try fields.encodeIfPresent(dependencies, forKey: .dependencies)
         try fields.encodeIfPresent(member, forKey: .member)
+        try fields.encodeIfPresent(waiting, forKey: .waiting)
     }
 }
 
@@ -263,9 +266,12 @@ package struct WhyView: Codable, Hashable, Sendable {
     package var reason: String
     /// What is ahead of the task in the cluster's queue; absent when nothing is.
     package var ahead: String?
+    /// Why the task waits, as its status shows it; the same for every node.
+    package var waiting: WaitView?
 
     /// Makes a view.
-    package init(node: String, reason: String, ahead: String? = nil) {
+    package init(node: String, reason: String, ahead: String? = nil, waiting: WaitView? = nil) {
+        self.waiting = waiting
         self.ahead = ahead
         self.node = node
         self.reason = reason

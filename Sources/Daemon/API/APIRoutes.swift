@@ -109,7 +109,7 @@ extension APIServer {
         APIRoute(.post, APIPaths.leave, .admin) { server, _, _ in try await server.accepted(.leave)
         },
         APIRoute(.post, APIPaths.lockRecovery, .admin) { server, _, _ in
-            try await server.accepted(.recoverLock)
+            try await server.recoverLock()
         },
         APIRoute(.post, APIPaths.keyRotation, .admin) { server, _, _ in
             try await server.accepted(.rotateKey(try await server.driver.nextKey()))

@@ -33,10 +33,12 @@ extension APIServer {
         else { throw Refusal(.unavailable, "the submission was not confirmed; try again") }
         // The other's task may have reached this node only during the request.
         try checkRepeat(of: task, status.spec)
-        let parts = notices + (try await self.notices(on: task, copies: copies, asked: ack))
+        var view = TaskView(status)
+        view.waiting = try await announcedWait(of: task)
+        let parts = notices + (try await self.notices(view.waiting, copies: copies, asked: ack))
         return try json(
             SubmitReply(
-                task: TaskView(status), copies: copies,
+                task: view, copies: copies,
                 notice: parts.isEmpty ? nil : parts.joined(separator: "; ")),
             status: .created)
     }
@@ -70,7 +72,7 @@ extension APIServer {
     }
 
     /// What a user should know about a submission that was taken in under poor circumstances.
-    func notices(on task: TaskID, copies: Int, asked: String?) async throws -> [String] {
+    func notices(_ wait: WaitView?, copies: Int, asked: String?) async throws -> [String] {
         try await driver.read { node in
             let members = node.nodes(at: NodeDriver.now).filter { $0.state != .left }
             let usual = min(2, members.count)
@@ -81,16 +83,7 @@ extension APIServer {
             if copies < wanted {
                 parts.append("only \(copies) of \(wanted) disks hold the task so far")
             }
-            if node.configuration.takesTasks, !node.hasLease {
-                parts.append(
-                    "this node cannot reach the lock's voters; the task starts once this or "
-                        + "another node can")
-            }
-            // Nodes may join later: it is taken in all the same.
-            if let hindrance = node.hindranceEverywhere(to: task, at: NodeDriver.now) {
-                parts.append(hindrance)
-            }
-            return parts
+            return parts + [wait?.text].compactMap { $0 }
         }
     }
 
@@ -108,19 +101,21 @@ extension APIServer {
             wait = .seconds(min(seconds, 3_600))
         }
         let limit = min(wait, APIServer.waitMax)
-        switch try await subject(fragment) {
+        let subject = try await subject(fragment)
+        switch subject {
         case .task(let id), .array(let id):
             guard let task = try await end(of: id, waitAtMost: limit) else {
                 throw APIServer.noTask(fragment)
             }
-            return try json(try await view(of: task).shown(to: caller))
+            let view = try await addingWait(to: try await view(of: task), of: subject)
+            return try json(view.shown(to: caller))
         case .member(let member):
             let task = try await status(of: member, waitAtMost: limit)
             var view = try await view(of: task).naming(member)
             if let entries = task.spec.chunk?.entries {
                 view.member?.entry = await entry(member.index, in: entries.digest)
             }
-            return try json(view.shown(to: caller))
+            return try json(try await addingWait(to: view, of: subject).shown(to: caller))
         }
     }
 
@@ -148,20 +143,6 @@ extension APIServer {
         let hasOnlyLog = task.array == nil && task.outputs.files == nil
         let limit = hasOnlyLog ? min(left, APIServer.logCopyWaitMax) : left
         return try await driver.task(id, waitAtMost: limit) { !$0.isUnconfirmed } ?? task
-    }
-
-    func why(_ fragment: String) async throws -> Response {
-        let subject = try await subject(fragment)
-        let verdicts = try await driver.read { node in
-            switch subject {
-            case .task(let id), .array(let id): return node.why(id, at: NodeDriver.now)
-            case .member(let member):
-                // A chunk has verdicts of its own only while it has a row.
-                let own = node.chunk(member.chunk).map { node.why($0.id, at: NodeDriver.now) } ?? []
-                return own.isEmpty ? node.why(member.chunk.array, at: NodeDriver.now) : own
-            }
-        }
-        return try json(verdicts.map { WhyView(node: $0.name, reason: $0.reason, ahead: $0.ahead) })
     }
 
     func stats(_ fragment: String) async throws -> Response {

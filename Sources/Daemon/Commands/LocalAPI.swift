@@ -59,7 +59,11 @@ struct LocalAPI {
 
     func rotateKey() async throws { try await send(.POST, APIPaths.keyRotation) }
 
-    func recoverLock() async throws { try await send(.POST, APIPaths.lockRecovery) }
+    /// Returns `nil` if the daemon is of an earlier version, which does not say what it did.
+    func recoverLock() async throws -> RecoveryView? {
+        let body = try await send(.POST, APIPaths.lockRecovery)
+        return try? decode(body) as RecoveryView
+    }
 
     // MARK: Requests
 

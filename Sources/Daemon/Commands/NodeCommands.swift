@@ -64,7 +64,26 @@ struct RecoverLockCommand: AsyncParsableCommand {
 
     @OptionGroup var directory: DataDirectoryOption
 
-    func run() async throws { try await directory.api.recoverLock() }
+    func run() async throws {
+        for line in Self.lines(about: try await directory.api.recoverLock()) { print(line) }
+    }
+
+    /// What was done, how long the wait is, and what is left to do.
+    static func lines(about recovery: RecoveryView?) -> [String] {
+        let generation = recovery.map { " (generation \($0.generation))" } ?? ""
+        let wait = recovery?.secondsLeft.map { "for \($0) s, " } ?? ""
+        var lines = [
+            "forced a new quorum\(generation), with this node as its first voter",
+            "no task starts \(wait)until the leases of the lost quorum have expired; 'client why ID' "
+                + "counts down",
+        ]
+        if let dead = recovery?.deadNodes, !dead.isEmpty {
+            lines.append(
+                "run 'client nodes evict NAME' for each node that will not return; dead now: "
+                    + TerminalText.escaped(dead.joined(separator: ", ")))
+        }
+        return lines
+    }
 }
 
 /// `daemon purge`: removes the containers that a stopped daemon left running.

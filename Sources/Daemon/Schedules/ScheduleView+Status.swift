@@ -13,7 +13,8 @@ extension ScheduleView {
         waitsFor =
             status.obstacle
             ?? status.openRuns.first.flatMap { run in
-                node.hindranceEverywhere(to: run, at: NodeDriver.now).map { "run \(run): \($0)" }
+                WaitReport(node, at: NodeDriver.now).obstacleEverywhere(to: run)
+                    .map { "run \(run): \(WaitView($0).text)" }
             }
         let scheduled = status.lastRun.map {
             ScheduleRunView($0.task.flatMap(node.task), due: $0.time, skip: $0.skip)
