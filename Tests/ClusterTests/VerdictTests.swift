@@ -112,7 +112,7 @@ import Testing
         Wish(name: "nothing special", ask: { _ in }),
         Wish(
             name: "a label", ask: { $0.constraints = ["at=there"] },
-            words: ", like 1 more, does not have the label at=there); "),
+            words: "no node has this label: at=there"),
         Wish(
             name: "too much", ask: { $0.resources.cpuMillis = 100_000 },
             words: ", like 1 more, is too small"),
@@ -126,7 +126,7 @@ import Testing
         var spec = TaskSpec(command: ["true"])
         row.ask(&spec)
         submit(spec, to: 0, of: &pair)
-        let hindrance = pair.nodes[0].hindranceEverywhere(to: VerdictTests.task, at: pair.now)
+        let hindrance = WaitReport(pair.nodes[0], at: pair.now).obstacleEverywhere(to: VerdictTests.task)?.reason
         #expect((hindrance == nil) == (row.words == nil))
         if let words = row.words { #expect(hindrance?.contains(words) == true) }
     }

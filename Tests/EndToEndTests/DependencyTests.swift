@@ -32,7 +32,7 @@ struct DependencyTests {
             good=$(client run -d --after $parent true)
             rescue=$(client run -d --after-failure $parent true)
             client run --after-any $parent,$good echo cleaned >out 2>errors &
-            await grep -q "waiting for task $parent to end, and for 1 more" errors
+            await grep -q "waits for task $parent to end, for task $good to end" errors
             client why $good | grep $parent
             client status $good | grep "^After: .*$parent must complete"
             await client kill -s KILL $parent

@@ -83,7 +83,7 @@ struct MainJobTests {
                 let reply = try await cluster.nodes[1].client(
                     "run", "-d", "--constraint", "nowhere=1", "true")
                 #expect(reply.code == 0, "\(reply.errors)")
-                #expect(reply.errors.contains("no available node can run the task"))
+                #expect(reply.errors.contains("no node has this label: nowhere=1"))
                 ids.append(reply.output.trimmingCharacters(in: .whitespacesAndNewlines))
             }
             for node in cluster.nodes { await node.kill() }

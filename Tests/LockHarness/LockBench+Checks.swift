@@ -10,6 +10,7 @@ struct BenchRecord {
     var denials: [LockDenial] = []
     var opened = 0
     var lapses = 0
+    var shortenings = 0
     var released: [ContainerID] = []
     var gone: [SessionID: Int64] = [:]
     var leftVoters: Set<Int> = []
@@ -89,6 +90,7 @@ extension LockBench {
             promise(session, until, machine)
         case .leaseShortened(let limit, let until):
             guard !machine.isGuardFrozen else { break }
+            record.shortenings += 1
             (machine.leaseUntil, machine.promises[limit.session]) = (until, until)
             step(machine.number, .guardConfirmed(limit))
         case .sessionLapsed(let session):

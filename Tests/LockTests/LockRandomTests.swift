@@ -34,7 +34,7 @@ import Testing
         return bench
     }
 
-    private static func disturb(_ bench: LockBench) {
+    static func disturb(_ bench: LockBench) {
         let numbers = bench.machines.keys.sorted()
         guard let number = numbers.randomElement(using: &bench.random),
             let machine = bench.machines[number]

@@ -124,6 +124,8 @@ import Testing
         bench.run(for: .seconds(1))
         #expect(appends == [1, 5])
         appends = []
+        // Appends that overtake each other would be sent again.
+        bench.delay = .zero
         for number in newcomers { bench.acquire(number, [number]) }
         bench.run(for: .seconds(1))
         #expect(appends == [1, 1, 1, 1, 1, 1])

@@ -13,6 +13,13 @@ import Testing
         #expect(report.counts.events > 1_000)
     }
 
+    /// Only this profile has longer leases below three voters. The faults begin while they get shorter.
+    @Test func `a fresh cluster keeps its promises while its leases are shortened`() {
+        var scenario = Scenario(seed: 58, nodeCount: 4, taskCount: 20)
+        (scenario.profile, scenario.livenessLimit) = (.lan, .seconds(900))
+        #expect(World.run(scenario).violation == nil)
+    }
+
     /// Found by a soak: what a newer node wrote is demanded of all once it is back, and not before.
     ///
     /// Nobody hears the newer node; it acknowledges a task by itself, a client asks another node for

@@ -23,6 +23,8 @@ struct Attachment {
     var stamps: LineTimestamper?
     /// Whether the task has dependencies, which a person is told about.
     var hasParents = false
+    /// The wait of which the person was told at the submission.
+    var announcedWait: WaitView?
 
     /// How long the node may stay away before the client gives up on watching.
     static let absenceMax: Duration = .seconds(60)

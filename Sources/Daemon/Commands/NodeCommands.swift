@@ -1,4 +1,5 @@
 import ArgumentParser
+import ControlAPI
 
 /// `daemon leave`: hands tasks back, leaves the cluster and stops the daemon.
 struct LeaveCommand: AsyncParsableCommand {

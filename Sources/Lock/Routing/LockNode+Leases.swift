@@ -34,7 +34,7 @@ extension LockNode {
                 .leaseLimited(limit.session, nonce: limit.nonce), to: limit.leader, emit: emit)
         }
         leadership?.leases.limitConfirmed(
-            limit.session, by: id, nonce: limit.nonce, log: log, at: now)
+            limit.session, by: identity.node, nonce: limit.nonce, log: log, at: now)
     }
 
     // MARK: Time left

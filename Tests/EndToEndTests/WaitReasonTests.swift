@@ -1,0 +1,51 @@
+import Testing
+
+/// `run`, `status` and `why` agree on why a task waits.
+@Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(3)))
+struct WaitReasonTests {
+    /// Runs a task with the given options, and expects all of `words` from each of the three commands.
+    private static func agree(_ name: String, _ options: String, on words: String...) -> FileScenario {
+        let patterns = words.map { "\"\($0)\"" }.joined(separator: " ")
+        return FileScenario(
+            name,
+            """
+            client run --name \(name) \(options) true 2>errors &
+            trap "kill -9 $!" EXIT
+            for words in \(patterns); do
+                await grep -q -e "$words" errors
+                client status \(name) | grep -e "$words"
+                client why \(name) | grep -e "$words"
+            done
+            """)
+    }
+
+    @Test func `the three commands agree, also when the founder of two nodes is lost`() async throws {
+        try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"], 1: ["--cpus", "1"]]) {
+            cluster in
+            let survivor = UserShell(
+                folder: cluster.folder.appendingPathComponent("operator"), node: cluster.nodes[1])
+            try await survivor.run(
+                "await logged $(client run -d --name busy --cpus 1 sh -c 'echo up; sleep 600') up")
+            await FileScenario.run(
+                [
+                    Self.agree("label", "--constraint a=b", on: "no node has this label", "--label a=b"),
+                    Self.agree("size", "--cpus 99", on: "was started with --no-tasks", "is too small"),
+                    Self.agree("room", "--cpus 1", on: "no node has room", "add a node"),
+                    Self.agree("parent", "--after busy", on: "waits for task .* to succeed"),
+                    Self.agree("later", "--at +1h", on: "waits until", "about 59 min"),
+                ], in: cluster)
+
+            await cluster.nodes[0].kill()
+            let recover = "daemon recover-lock --data-dir \(cluster.nodes[1].dataDirectory.path)"
+            try await survivor.run(
+                Self.agree("quorum", "--ack 1", on: "lock quorum", "lost for good.*recover-lock").script
+                    + """
+
+                    await sh -c "client status busy | grep \"the node's lease expired\""
+                    await sh -c '\(recover) >recovered'
+                    grep 'no task starts for [0-9]* s' recovered
+                    await sh -c 'client status busy | grep -w running'
+                    """)
+        }
+    }
+}

@@ -1,0 +1,147 @@
+import Model
+
+@testable import Lock
+@testable import LockHarness
+
+/// Leases get shorter when a third voter joins. Machine 1 leads, and machine 2 holds the task.
+extension RuleSchedules {
+    static let longLease = lease * 8
+
+    /// The holder ignores the leader's request, as release 0.1.0 does.
+    func holderOfAnEarlierVersion() -> [String] {
+        let bench = twoNodes()
+        _ = dropLimits(in: bench)
+        grow(bench, by: [3, 4])
+        return loseHolder(in: bench)
+    }
+
+    /// The guard hears of no shorter lease, and then the daemon dies.
+    func frozenGuard() -> [String] {
+        let bench = twoNodes()
+        bench.machines[2]?.isGuardFrozen = true
+        grow(bench, by: [3, 4])
+        bench.crash(2)
+        return loseHolder(in: bench)
+    }
+
+    /// The disk refuses the shorter lease, and the daemon restarts.
+    func restartWithTheLongLease() -> [String] {
+        let bench = twoNodes()
+        _ = dropLimits(in: bench)
+        grow(bench, by: [3, 4])
+        guard let holder = bench.machines[2] else { return ["no holder"] }
+        (holder.refusesWrites, bench.filter) = (true, nil)
+        bench.run(for: .seconds(1))
+        bench.isolate(2)
+        bench.crash(2)
+        bench.start(2)
+        guard let restored = holder.node?.session else { return ["no lease is restored"] }
+        holder.promises[restored.id] = restored.leaseUntil
+        return loseHolder(in: bench)
+    }
+
+    /// The answer to a renewal is delayed until the lease has been shortened.
+    func lateLongRenewal() -> [String] {
+        let bench = twoNodes()
+        let answers = capture(bench, letsPass: false) { wire, message in
+            if case .renewed = message { wire.to == 2 } else { false }
+        }
+        guard bench.run(atMost: Self.longLease, until: { !answers.wires.isEmpty }) else {
+            return ["no renewal is answered"]
+        }
+        bench.filter = nil
+        grow(bench, by: [3, 4])
+        deliver(answers.wires, to: 2, in: bench)
+        return loseHolder(in: bench)
+    }
+
+    /// A confirmation is delayed while the third voter leaves and another one comes.
+    func confirmationFromBeforeALongLease() -> [String] {
+        let bench = twoNodes()
+        let confirmations = capture(bench, letsPass: false) { wire, message in
+            if case .leaseLimited = message { wire.from == 2 } else { false }
+        }
+        grow(bench, by: [3])
+        bench.step(3, .leaveVoters)
+        bench.run(for: .seconds(1))
+        bench.machines[3]?.hasLeft = true
+        bench.crash(3)
+        bench.run(for: .seconds(4))
+        _ = dropLimits(in: bench)
+        grow(bench, by: [4, 5])
+        deliver(confirmations.wires, to: 1, in: bench)
+        return loseHolder(in: bench, to: 4)
+    }
+
+    /// A copy of the holder's disk replaces its session, adopts the short lease, and is switched off.
+    func copyConfirms() -> [String] {
+        let bench = twoNodes(onPartition: .wait)
+        bench.filter = { wire, message in wire.from == 2 ? nil : message }
+        bench.mailboxes[2] = 102
+        bench.clone(2)
+        bench.run(for: .seconds(1))
+        grow(bench, by: [3, 4])
+        bench.crash(102)
+        bench.run(for: Self.lease * 2)
+        bench.step(1, .forget(LockBench.id(2)))
+        bench.run(for: .seconds(1))
+        let isRefused = bench.record.forgets.last?.isRefused == true
+        return isRefused ? [] : ["the node is forgotten within the original's lease"]
+    }
+
+    func newLeaderAndAnUnconfirmedLease() -> [String] {
+        let bench = twoNodes()
+        _ = dropLimits(in: bench)
+        grow(bench, by: [3, 4])
+        bench.isolate(2)
+        bench.crash(1)
+        bench.start(1)
+        return loseHolder(in: bench)
+    }
+
+    /// The survivors of a lost quorum are enough for three voters, and know nothing of the holder.
+    func threeVotersWhileRecovering() -> [String] {
+        let bench = twoNodes()
+        _ = dropLimits(in: bench)
+        grow(bench, by: [3])
+        grow(bench, by: [4, 5, 6])
+        bench.isolate(2)
+        for voter in [1, 3] { bench.crash(voter) }
+        bench.run(for: Self.lease + .seconds(1))
+        bench.step(4, .recover(LockRecovery()))
+        return loseHolder(in: bench, to: 4)
+    }
+
+    // MARK: Tools
+
+    func twoNodes(onPartition: PartitionPolicy = .rerun) -> LockBench {
+        var configuration = configuration()
+        configuration.leaseLengthWithFewVoters = Self.longLease
+        let bench = LockBench(seed: 31, configuration: configuration)
+        bench.partitionPolicies[Self.task] = onPartition
+        bench.found(2)
+        claim(bench, 2)
+        return bench
+    }
+
+    func grow(_ bench: LockBench, by numbers: [Int]) {
+        for number in numbers { bench.add(number) }
+        bench.run(for: .seconds(3))
+    }
+
+    private func dropLimits(in bench: LockBench) -> Capture {
+        capture(bench, letsPass: false) { wire, message in
+            if case .limitLease = message { wire.to == 2 } else { false }
+        }
+    }
+
+    /// Cuts the holder off, and lets another node ask for the task until it has it.
+    private func loseHolder(in bench: LockBench, to heir: Int = 3) -> [String] {
+        bench.isolate(2)
+        for _ in 0..<50 where bench.record.grants < 2 {
+            claim(bench, heir)
+            bench.run(for: .milliseconds(700))
+        }
+        return bench.record.violations + (bench.record.grants == 2 ? [] : ["the task is stuck"])
+    }
+}
