@@ -30,11 +30,16 @@ import Testing
             _ = $0.reply(0, .recoverLock)
             $0.run(for: .seconds(2))
         },
-        Row(kind: .lease, reason: "node2 is dead; the task will run", secondsLeft: 5, state: .running) {
+        Row(
+            kind: .lease, reason: "node2 is dead; the task will run", secondsLeft: 5,
+            state: .running
+        ) {
             cluster in
             _ = try cluster.launch(FileCluster.plain(on: 2), as: task)
             // The node renews its lease for the last time when the others already suspect it.
-            cluster.loses = { from, to, packet in (from == 2 || to == 2) && !packet.hasPrefix("lock") }
+            cluster.loses = { from, to, packet in
+                (from == 2 || to == 2) && !packet.hasPrefix("lock")
+            }
             cluster.run(for: .seconds(15))
             cluster.stop(2)
             cluster.run(for: .seconds(1))
@@ -45,17 +50,27 @@ import Testing
             _ = try $0.launch(spec, as: task)
             $0.lose(2)
         },
-        Row(kind: .noEligibleNode, reason: "label: node=2 (only node2, which is dead)", remedy: "start node2 or") {
+        Row(
+            kind: .noEligibleNode, reason: "label: node=2 (only node2, which is dead)",
+            remedy: "start node2 or"
+        ) {
             _ = try $0.launch(FileCluster.plain(on: 2), as: task)
             $0.lose(2)
         },
-        Row(kind: .noEligibleNode, reason: "no node has this label: node=2", remedy: "start a node") {
+        Row(kind: .noEligibleNode, reason: "no node has this label: node=2", remedy: "start a node")
+        {
             var spec = FileCluster.plain(on: 2)
             spec.onPartition = .wait
             _ = try $0.launch(spec, as: task)
+            let holder = try $0.node(2) { $0.id }
             $0.lose(2)
-            _ = $0.reply(0, .evict(try $0.node(0) { $0.memberNames.first { $0.name == "node2" } }?.id ?? .none, isCascading: false))
+            _ = $0.reply(0, .evict(holder, isCascading: false))
             $0.lose()
+        },
+        Row(kind: .drained, reason: "drained or draining (node1)", remedy: "nodes resume node1") {
+            _ = $0.reply(0, .drain(try $0.node(1) { $0.id }, .start(reason: "kernel")))
+            $0.run(for: .seconds(3))
+            $0.submit(1, FileCluster.plain(on: 1))
         },
         Row(kind: .noRoom, reason: "no node has room", remedy: "add a node") {
             var spec = FileCluster.plain(on: 1)
@@ -65,7 +80,11 @@ import Testing
         },
         Row(kind: .parents, reason: "to succeed") {
             _ = try $0.launch(FileCluster.plain(), as: FileCluster.task(2))
-            $0.submit(1, FileCluster.plain(after: [Dependency(parent: FileCluster.task(2), condition: .success)]))
+            $0.submit(
+                1,
+                FileCluster.plain(after: [
+                    Dependency(on: FileCluster.task(2), .success)
+                ]))
         },
         Row(kind: .startTime, reason: "waits until", secondsLeft: 90) {
             var spec = FileCluster.plain()
@@ -106,9 +125,11 @@ import Testing
             let left = wait.timeLeft?.secondsRoundedUp
             let checks = [
                 "kind": wait.kind == row.kind, "reason": wait.reason.contains(row.reason),
-                "remedy": row.remedy.map { wait.remedy?.contains($0) == true } ?? (wait.remedy == nil),
+                "remedy": row.remedy.map { wait.remedy?.contains($0) == true }
+                    ?? (wait.remedy == nil),
                 "time": row.secondsLeft.map { (1...$0).contains(left ?? 0) } ?? (left == nil),
-                "status": status.state == row.state && status.waitsFor ?? wait.reason == wait.reason,
+                "status": status.state == row.state
+                    && status.waitsFor ?? wait.reason == wait.reason,
                 "why": !verdicts.contains { $0.reason.contains(/any moment|no known obstacle/) },
             ]
             #expect(checks.filter { !$0.value }.keys.sorted() == [], "node \(index): \(wait)")
@@ -136,7 +157,8 @@ import Testing
         _ = try cluster.launch(FileCluster.plain(on: 2), as: Self.task)
         cluster.loses = { from, to, packet in (from == 2 || to == 2) && !packet.hasPrefix("lock") }
         cluster.lose()
-        #expect(try cluster.wait(of: Self.task, at: 0)?.kind == .lease && cluster.state(1) == .running)
+        #expect(
+            try cluster.wait(of: Self.task, at: 0)?.kind == .lease && cluster.state(1) == .running)
     }
 
     @Test func `every node knows that another one was started with --no-tasks`() throws {
@@ -146,7 +168,9 @@ import Testing
         var spec = TaskSpec(command: ["true"])
         spec.resources.cpuMillis = 100_000
         pair.tell(0, .request(RequestID(50), .submit(spec, id: Self.task, ack: .copies(2))))
-        let reasons = pair.nodes.map { $0.why(Self.task, at: pair.now).first { $0.name == "node1" }?.reason }
+        let reasons = pair.nodes.map {
+            $0.why(Self.task, at: pair.now).first { $0.name == "node1" }?.reason
+        }
         #expect(Set(reasons) == ["the node runs no tasks: it was started with --no-tasks"])
     }
 }

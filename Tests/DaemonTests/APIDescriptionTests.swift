@@ -43,7 +43,8 @@ import Testing
         #expect(try keys(task) == schema("Task"))
         #expect(try keys(task.waiting) == schema("Wait"))
         #expect(
-            try keys(RecoveryView(generation: 2, secondsLeft: 1, deadNodes: [])) == schema("Recovery"))
+            try keys(RecoveryView(generation: 2, secondsLeft: 1, deadNodes: []))
+                == schema("Recovery"))
         let attempt = AttemptView(
             attempt: 1, token: "t", node: "n", state: "lost", exitCode: nil, claimed: nil,
             started: nil, ended: nil, reason: "")
@@ -66,7 +67,9 @@ import Testing
         let stats = StatsView(id: "i", node: "n", sample: sample, spec: uncapped)
         #expect(try keys(stats) == schema("Stats"))
         #expect(try keys(stats.usage) == schema("Usage"))
-        #expect(try keys(WhyView(node: "n", reason: "r", ahead: "a", waiting: task.waiting)) == schema("Verdict"))
+        #expect(
+            try keys(WhyView(node: "n", reason: "r", ahead: "a", waiting: task.waiting))
+                == schema("Verdict"))
         #expect(try keys(SubmitReply(task: task, copies: 1, notice: "n")) == schema("Submitted"))
         #expect(
             try keys(

@@ -4,7 +4,9 @@ import Testing
 @Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(3)))
 struct WaitReasonTests {
     /// Runs a task with the given options, and expects all of `words` from each of the three commands.
-    private static func agree(_ name: String, _ options: String, on words: String...) -> FileScenario {
+    private static func agree(_ name: String, _ options: String, on words: String...)
+        -> FileScenario
+    {
         let patterns = words.map { "\"\($0)\"" }.joined(separator: " ")
         return FileScenario(
             name,
@@ -19,7 +21,8 @@ struct WaitReasonTests {
             """)
     }
 
-    @Test func `the three commands agree, also when the founder of two nodes is lost`() async throws {
+    @Test func `the three commands agree, also when the founder of two nodes is lost`() async throws
+    {
         try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"], 1: ["--cpus", "1"]]) {
             cluster in
             let survivor = UserShell(
@@ -28,8 +31,10 @@ struct WaitReasonTests {
                 "await logged $(client run -d --name busy --cpus 1 sh -c 'echo up; sleep 600') up")
             await FileScenario.run(
                 [
-                    Self.agree("label", "--constraint a=b", on: "no node has this label", "--label a=b"),
-                    Self.agree("size", "--cpus 99", on: "was started with --no-tasks", "is too small"),
+                    Self.agree(
+                        "label", "--constraint a=b", on: "no node has this label", "--label a=b"),
+                    Self.agree(
+                        "size", "--cpus 99", on: "was started with --no-tasks", "is too small"),
                     Self.agree("room", "--cpus 1", on: "no node has room", "add a node"),
                     Self.agree("parent", "--after busy", on: "waits for task .* to succeed"),
                     Self.agree("later", "--at +1h", on: "waits until", "about 59 min"),
@@ -38,14 +43,15 @@ struct WaitReasonTests {
             await cluster.nodes[0].kill()
             let recover = "daemon recover-lock --data-dir \(cluster.nodes[1].dataDirectory.path)"
             try await survivor.run(
-                Self.agree("quorum", "--ack 1", on: "lock quorum", "lost for good.*recover-lock").script
-                    + """
+                Self.agree("quorum", "--ack 1", on: "lock quorum", "lost for good.*recover-lock")
+                    .script
+                        + """
 
-                    await sh -c "client status busy | grep \"the node's lease expired\""
-                    await sh -c '\(recover) >recovered'
-                    grep 'no task starts for [0-9]* s' recovered
-                    await sh -c 'client status busy | grep -w running'
-                    """)
+                        await sh -c "client status busy | grep \"the node's lease expired\""
+                        await sh -c '\(recover) >recovered'
+                        grep 'no task starts for [0-9]* s' recovered
+                        await sh -c 'client status busy | grep -w running'
+                        """)
         }
     }
 }

@@ -285,7 +285,8 @@ package final class World {
         case .confirmGuard(let limit):
             guard machine.guardian.frozenUntil <= now else { break }
             queue.insert(
-                .tell(machine.index, life: machine.life, .guardConfirmed(limit)), at: now + 1_000_000)
+                .tell(machine.index, life: machine.life, .guardConfirmed(limit)),
+                at: now + 1_000_000)
         case .image(let command):
             perform(command, of: machine)
         case .blobs(let command):

@@ -27,7 +27,9 @@ struct QueueHint {
             if !hasParents { try? await Task.sleep(for: interval) }
             while !Task.isCancelled {
                 let view = try? await connection.ask(.GET, APIPaths.task(task), as: TaskView.self)
-                if let line = view.flatMap({ hint.line(for: $0) }) { Output.error("client: \(line)") }
+                if let line = view.flatMap({ hint.line(for: $0) }) {
+                    Output.error("client: \(line)")
+                }
                 try? await Task.sleep(for: interval)
             }
         }

@@ -47,7 +47,8 @@ struct ArrayReport {
     /// The first chunk that is not closed, while the array is open.
     var lowestOpenChunk: ChunkID? {
         guard array.outcome == nil else { return nil }
-        return ChunkID(array: array.names.array, number: array.progress.closed.firstMissing(from: 0))
+        return ChunkID(
+            array: array.names.array, number: array.progress.closed.firstMissing(from: 0))
     }
 
     /// The wait of the members that `--max-parallel` holds back.

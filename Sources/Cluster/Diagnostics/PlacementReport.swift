@@ -68,7 +68,8 @@ struct PlacementReport {
         guard let missing else { return nil }
         let dead = members.filter { $0.state == .dead && $0.labels.contains(missing) }
         let names = Self.list(dead.map(\.name).sorted())
-        let except = dead.isEmpty ? "" : " (only \(names), which \(dead.count == 1 ? "is" : "are") dead)"
+        let except =
+            dead.isEmpty ? "" : " (only \(names), which \(dead.count == 1 ? "is" : "are") dead)"
         return WaitReason(
             .noEligibleNode, "no node has this label: \(missing)\(except)",
             remedy: "start \(dead.isEmpty ? "" : "\(names) or ")a node with --label \(missing), or "
@@ -79,7 +80,8 @@ struct PlacementReport {
     var missingFiles: WaitReason? {
         MissingImage.wait(of: record, failures: [:])
             ?? MissingInputs.obstacle(to: record).map {
-                WaitReason(.fetch, $0, remedy: "start a node that has them, or submit the task again")
+                WaitReason(
+                    .fetch, $0, remedy: "start a node that has them, or submit the task again")
             }
     }
 
@@ -90,7 +92,9 @@ struct PlacementReport {
         let local = members.first { $0.id == node }
         // What peers can't see from this node's advertised settings, this node can't see of them.
         let hidden = local.flatMap { local -> String? in
-            if candidates.contains(local) { return reservedShortage(on: local) == nil ? localShortage : nil }
+            if candidates.contains(local) {
+                return reservedShortage(on: local) == nil ? localShortage : nil
+            }
             guard advertisedIneligibility(of: local) == nil else { return nil }
             return ineligibility(of: local).map { "the node \($0)" }
         }
@@ -113,7 +117,8 @@ struct PlacementReport {
         guard let holder = record.latestAttempt?.node, let work = fetching(on: holder) else {
             return nil
         }
-        return WaitReason(.fetch, "node \(membership.displayName(of: holder)) has the task, and \(work)")
+        return WaitReason(
+            .fetch, "node \(membership.displayName(of: holder)) has the task, and \(work)")
     }
 
     private static func list(_ names: [String]) -> String {

@@ -107,7 +107,8 @@ extension APIServer {
             throw Refusal(.unavailable, "the schedule was not confirmed; try again")
         }
         try await authorize(newID: id)
-        let notices = try await notices(try await announcedWait(of: id), copies: copies, asked: body.ack)
+        let notices = try await notices(
+            try await announcedWait(of: id), copies: copies, asked: body.ack)
         let reply = AddScheduleReply(
             schedule: try await view(ofSchedule: id), copies: copies,
             notice: notices.isEmpty ? nil : notices.joined(separator: "; "))
