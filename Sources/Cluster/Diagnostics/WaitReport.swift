@@ -79,7 +79,9 @@ package struct WaitReport {
         let position = QueuePosition(
             of: record, node.table, node.arrays, node.gate, node.scheduler.holders, node.membership)
         let placement = placement(of: record)
-        let shared = [dependencies(of: record).wait, outage ?? delay(of: placement.record)]
+        // Missing files are the cause of their backoff, and each verdict names them.
+        let delay = placement.missingFiles == nil ? delay(of: placement.record) : nil
+        let shared = [dependencies(of: record).wait, outage ?? delay]
         return placement.verdicts(
             absentHolder: absentHolder(of: record)?.reason,
             sharedObstacles: shared.compactMap { $0?.reason }, ahead: position?.text)
