@@ -52,6 +52,8 @@ package enum ControlAPIDecoders {
         json(RecoveryView.self),
         json(ResourceView.self),
         json(RetryRequest.self),
+        json(RunningChunksView.self),
+        json(RunningChunksView.Attempt.self),
         json(ScheduleRunView.self),
         json(ScheduleView.self),
         json(ShareView.self),

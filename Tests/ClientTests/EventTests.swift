@@ -48,6 +48,17 @@ import Testing
         }
     }
 
+    @Test func `an event that repeats a task's previous one is recognized`() {
+        var filter = RepeatFilter()
+        let events = [
+            ("a", "queued"), ("b", "queued"), ("a", "queued"), ("a", "running"), ("a", "queued"),
+        ]
+        let repeats = events.map {
+            filter.isRepeat(TaskView(id: $0, state: $1, command: [], submitted: ""))
+        }
+        #expect(repeats == [false, false, true, false, false])
+    }
+
     @Test func `events are read no faster than they are taken`() async throws {
         let source = Endless()
         let body = HTTPClientResponse.Body.stream(source)

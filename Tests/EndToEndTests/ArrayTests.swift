@@ -14,6 +14,15 @@ struct ArrayTests {
 
     private static let scenarios = [
         FileScenario(
+            "stats shows each running chunk",
+            #"""
+            id=$(client run -d --name measured --array 3-8 --chunk 2 --max-parallel 2 sleep 600)
+            shown() { [ "$(client stats --name measured -o name | xargs)" = "$1" ]; }
+            for _ in $(seq 600); do shown "${id}_3 ${id}_5" && break; sleep 0.1; done
+            shown "${id}_3 ${id}_5"
+            client cancel $id
+            """#),
+        FileScenario(
             "a script is sent along, and each member's output is whole",
             #"""
             printf '#!/bin/sh\ni=$MAGPIE_ARRAY_INDEX; echo a$i; echo e$i >&2; echo b$i\n' >sim.sh

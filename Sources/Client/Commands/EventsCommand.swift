@@ -84,8 +84,10 @@ struct EventsCommand: AsyncParsableCommand {
 
     private func followCluster(_ connection: Connection) async throws {
         let submitter = try await selector.owner.name(on: connection)
+        var repeats = RepeatFilter()
         try await ClusterEvents(connection: connection).follow { data in
             let task = try? JSONDecoder().decode(TaskView.self, from: data)
+            if let task, repeats.isRepeat(task) { return }
             if selector.isGiven {
                 guard let task, submitter == nil || task.submitter == submitter,
                     selector.choice.contains(name: task.name, labels: task.labels ?? [])
@@ -115,6 +117,21 @@ struct EventsCommand: AsyncParsableCommand {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         return JSONText(try encoder.encode(event))
+    }
+}
+
+/// Recognizes a task's event that shows nothing new, as when an array's end is announced twice.
+struct RepeatFilter {
+    /// How many tasks are remembered; repeats follow each other closely.
+    static let countMax = 4_096
+
+    private var latest: [String: Int] = [:]
+
+    /// Whether the task looks as it did in its previous event.
+    mutating func isRepeat(_ task: TaskView) -> Bool {
+        if latest.count == Self.countMax, latest[task.id] == nil { latest = [:] }
+        let hash = task.hashValue
+        return latest.updateValue(hash, forKey: task.id) == hash
     }
 }
 

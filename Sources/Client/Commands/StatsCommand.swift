@@ -10,7 +10,8 @@ struct StatsCommand: AsyncParsableCommand {
         discussion: """
             Without IDs, shows all running tasks except those whose nodes do not respond. With \
             --follow, repeats until the tasks finish; the CPU column then shows the percentage of \
-            one core used between two samples.
+            one core used between two samples. An array has a row for each running chunk, under \
+            the ID of the chunk's first member.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -23,6 +24,8 @@ struct StatsCommand: AsyncParsableCommand {
 
     /// How long the pause between two measurements is.
     private static let interval: Duration = .seconds(1)
+    /// The most running attempts that a node lists in one answer.
+    private static let chunkCountMax = 10_000
 
     /// When a task was measured, for the share of a core since then.
     private struct Mark {
@@ -39,19 +42,24 @@ struct StatsCommand: AsyncParsableCommand {
             let connection = try Connection(common.node)
             var marks: [String: Mark] = [:]
             while true {
-                let stats = try await measure(connection)
+                let (stats, hasArrays) = try await measure(connection)
                 try show(stats, &marks)
-                guard follow, !stats.isEmpty else { return }
+                // An array may be between two chunks.
+                guard follow, !stats.isEmpty || hasArrays else { return }
                 try await Task.sleep(for: StatsCommand.interval)
             }
         }
     }
 
     /// Measures what was asked for; of several, those that don't run are told about and left out.
-    private func measure(_ connection: Connection) async throws -> [StatsView] {
+    private func measure(_ connection: Connection) async throws -> ([StatsView], hasArrays: Bool) {
         var wanted = ids
+        var arrays: Set<String> = []
         if ids.isEmpty {
-            try await selector.forEachTask(in: [.running], connection) { wanted.append($0.id) }
+            try await selector.forEachTask(in: [.running], connection) { task in
+                if task.array == nil { wanted.append(task.id) } else { arrays.insert(task.id) }
+            }
+            wanted += try await runningChunks(of: arrays, connection)
         }
         var stats: [StatsView] = []
         for id in wanted {
@@ -64,7 +72,25 @@ struct StatsCommand: AsyncParsableCommand {
                 if !ids.isEmpty, !follow { Output.error("client: \(error.message)") }
             }
         }
-        return stats
+        return (stats, !arrays.isEmpty)
+    }
+
+    /// The first member of each running chunk; the members of a chunk share one container.
+    private func runningChunks(
+        of arrays: Set<String>, _ connection: Connection
+    ) async throws -> [String] {
+        guard !arrays.isEmpty else { return [] }
+        let path = Connection.path(
+            APIPaths.timeline, [("since", "1s"), ("limit", "\(StatsCommand.chunkCountMax)")])
+        do {
+            return try await connection.ask(.GET, path, as: RunningChunksView.self)
+                .firstMembers(of: arrays).map(\.description)
+        } catch let error as ServerError where error.status == 404 {
+            if !follow {
+                Output.error("client: \(connection.upgradeAdvice(for: "list running members"))")
+            }
+            return []
+        }
     }
 
     private func show(_ stats: [StatsView], _ marks: inout [String: Mark]) throws {
