@@ -31,7 +31,7 @@ struct ClientCommand: AsyncParsableCommand {
             LogsCommand.self, CopyCommand.self, EventsCommand.self, CancelCommand.self,
             WaitCommand.self, RetryCommand.self,
             WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
-            DashboardCommand.self,
+            DashboardCommand.self, TopCommand.self,
             ExecCommand.self, ScheduleCommand.self,
             HealthCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,

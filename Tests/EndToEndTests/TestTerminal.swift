@@ -4,7 +4,7 @@ import Subprocess
 import Synchronization
 import SystemPackage
 
-/// A terminal at which a test sits, with a daemon in its foreground.
+/// A terminal at which a test sits, with a program in its foreground.
 final class TestTerminal: Sendable {
     private let far: FileDescriptor
     private let shown = Mutex<[UInt8]>([])
@@ -15,6 +15,11 @@ final class TestTerminal: Sendable {
     static func runDaemon(
         _ arguments: [String], _ body: (TestTerminal) async throws -> Void
     ) async throws {
+        try await run([Program.path("daemon").string] + arguments, body)
+    }
+
+    /// Runs a command for as long as `body` takes.
+    static func run(_ words: [String], _ body: (TestTerminal) async throws -> Void) async throws {
         var (far, near): (Int32, Int32) = (-1, -1)
         guard openpty(&far, &near, nil, nil, nil) == 0 else { throw Errno(rawValue: errno) }
         defer { for descriptor in [far, near] { close(descriptor) } }
@@ -22,7 +27,7 @@ final class TestTerminal: Sendable {
         let terminal = FileDescriptor(rawValue: near)
         _ = try await Subprocess.run(
             .path("/usr/bin/setsid"),
-            arguments: Arguments(["--ctty", Program.path("daemon").string] + arguments),
+            arguments: Arguments(["--ctty"] + words),
             input: .fileDescriptor(terminal, closeAfterSpawningProcess: false),
             output: .fileDescriptor(terminal, closeAfterSpawningProcess: false),
             error: .fileDescriptor(terminal, closeAfterSpawningProcess: false)

@@ -75,12 +75,12 @@ struct NodesListCommand: AsyncParsableCommand {
         return table
     }
 
-    private static func state(of node: NodeView) -> String {
+    static func state(of node: NodeView) -> String {
         guard let drain = node.drain else { return node.state }
         return node.state == "alive" ? drain.state : "\(node.state),\(drain.state)"
     }
 
-    private static func text(_ resources: [String: ResourceView]) -> String {
+    static func text(_ resources: [String: ResourceView]) -> String {
         guard !resources.isEmpty else { return "-" }
         return resources.sorted { $0.key < $1.key }
             .map { "\($0.key)=\($0.value.used)/\($0.value.total)" }.joined(separator: ",")

@@ -35,7 +35,7 @@ struct DashboardCommand: AsyncParsableCommand {
 
     func run() async throws {
         let node = try await reporting { try await connect() }
-        let hasKeyboard = isatty(0) == 1
+        let hasKeyboard = Keyboard.isPresent
         let proxy = try await listen(
             for: node,
             renewal: hasKeyboard
@@ -46,15 +46,14 @@ struct DashboardCommand: AsyncParsableCommand {
             ([SIGINT] + SignalSources.ends).map { SignalSources.begin($0) { proxy.stop() } }
             + [SignalSources.begin(SIGUSR1, showLink)]
         defer { withExtendedLifetime(sources) {} }
-        Output.error(
-            "Serving the dashboard of \(node.name). This link works once, within "
-                + "\(Self.linkMinutes) minutes:")
+        Output.error("Serving the dashboard of \(node.name).")
+        Output.error("This link works once, within \(Self.linkMinutes) minutes:")
         showLink()
         Output.error(
             hasKeyboard
                 ? "Press Enter for a new link, or Ctrl-C to stop."
                 : "For a new link, run: kill -USR1 \(getpid())")
-        if hasKeyboard { Self.onEnter(showLink) }
+        Keyboard.listen { _ in showLink() }
         if !noOpen { openBrowser(at: proxy) }
         await proxy.run()
     }
@@ -62,11 +61,8 @@ struct DashboardCommand: AsyncParsableCommand {
     /// Checks that the node is there, accepts the login and has a dashboard.
     private func connect() async throws -> Connection {
         let node = try Connection(common.node)
-        do {
-            try await node.ask(.GET, APIPaths.access)
-            try await node.ask(.GET, "/")
-        } catch let error as ServerError where error.code == "not_found" {
-            throw ClientFailure(node.upgradeAdvice(for: "serve a dashboard"))
+        try await node.askNewRoute(for: "serve a dashboard") {
+            for path in [APIPaths.access, "/"] { try await node.ask(.GET, path) }
         }
         return node
     }
@@ -93,18 +89,6 @@ struct DashboardCommand: AsyncParsableCommand {
         // Every local user can read a command line, so the browser gets a link that only we can use.
         browser.open(proxy.makeLink(for: geteuid())) { cause in
             Output.error("client: cannot open a browser (\(cause)); open the link yourself")
-        }
-    }
-
-    /// Calls back for each line that is typed.
-    private static func onEnter(_ handler: @escaping @Sendable () -> Void) {
-        // In the background, reading then fails instead of stopping the process.
-        signal(SIGTTIN, SIG_IGN)
-        Thread.detachNewThread {
-            var byte: UInt8 = 0
-            while case let count = read(0, &byte, 1), count != 0 {
-                if count < 0 { sleep(1) } else if byte == UInt8(ascii: "\n") { handler() }
-            }
         }
     }
 }
