@@ -13,10 +13,10 @@ struct TestCluster: Sendable {
     /// Runs `body` on a fresh cluster of `count` nodes, then removes all of it.
     ///
     /// The nodes listen at `addresses`, or at those of the network, or at some drawn from the loopback range.
-    /// `ownOptions` are those of single nodes, by index.
+    /// `ownOptions` are those of single nodes, by index. `entrance` stands before each daemon's command.
     static func run(
         of count: Int, options: [String] = [], ownOptions: [Int: [String]] = [:],
-        network: TestNetwork? = nil,
+        network: TestNetwork? = nil, entrance: [String] = [],
         addresses: [String]? = nil, user: TestUser? = nil,
         preparing prepare: (TestCluster) async throws -> Void = { _ in },
         afterwards cleanUp: @escaping @Sendable () -> Void = {},
@@ -36,7 +36,7 @@ struct TestCluster: Sendable {
                 options: options + ownOptions[index, default: []] + [
                     "--allow-volume", folder.appendingPathComponent("shared").path,
                 ],
-                entrance: network?.entrance(to: index) ?? [], user: user)
+                entrance: entrance + (network?.entrance(to: index) ?? []), user: user)
         }
         let cluster = TestCluster(nodes: nodes, folder: folder)
         do {

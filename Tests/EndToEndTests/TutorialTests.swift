@@ -6,7 +6,7 @@ import Testing
     @Test(.enabled(if: TestCluster.canRunContainers, "the tutorial needs root"))
     func `every command of the tutorial prints what the page shows`() async throws {
         let page = try String(contentsOfFile: Checkout.path("Docs/Tutorial.md"), encoding: .utf8)
-        let steps = TutorialStep.all(in: page)
+        let steps = ConsoleStep.all(in: page)
         try #require(!steps.isEmpty)
         try #require(steps.count == page.matches(of: /\n\s*\$\s/).count, "a command would not run")
         let result = try await play(steps)
@@ -17,7 +17,7 @@ import Testing
         .enabled(if: TestCluster.canRunContainers, "a network namespace needs root"),
         arguments: ["$ echo two\none", "$ echo one; echo two\non…", "$ echo one", "$ false"])
     func `wrong output or a failing command is noticed`(block: String) async throws {
-        let result = try await play(TutorialStep.all(in: "```console\n\(block)\n```"))
+        let result = try await play(ConsoleStep.all(in: "```console\n\(block)\n```"))
         #expect(result.code == 1 && result.errors.contains("does not match the page"))
     }
 
@@ -25,7 +25,7 @@ import Testing
     ///
     /// The shell has a network of its own, so the page's fixed ports are free and no registry is in
     /// reach. The time limit only bounds a failing test.
-    private func play(_ steps: [TutorialStep]) async throws -> ProgramResult {
+    private func play(_ steps: [ConsoleStep]) async throws -> ProgramResult {
         var result: ProgramResult?
         try await Checkout.withScratchDirectory { scratch in
             let shell = [
@@ -67,48 +67,4 @@ import Testing
             shift 3
         done
         """#
-}
-
-/// One command of a `console` block, and the standard output that the page shows for it.
-private struct TutorialStep {
-    var command: String
-    var output: [String] = []
-
-    static func all(in page: String) -> [TutorialStep] {
-        var steps: [TutorialStep] = []
-        var isInBlock = false
-        for line in page.components(separatedBy: "\n") {
-            if line.hasPrefix("```") {
-                isInBlock = line == "```console"
-            } else if isInBlock, line.hasPrefix("$ ") {
-                steps.append(TutorialStep(command: String(line.dropFirst(2))))
-            } else if isInBlock, let last = steps.indices.last {
-                if steps[last].command.hasSuffix("\\") {
-                    steps[last].command += "\n" + line
-                } else {
-                    steps[last].output.append(line)
-                }
-            }
-        }
-        return steps
-    }
-
-    /// Whether a reader may repeat the command until it shows the expected state.
-    var onlyReads: Bool {
-        ["grep ", "client nodes", "client list", "client logs", "client why"]
-            .contains(where: command.hasPrefix)
-    }
-
-    /// The output as a POSIX regular expression.
-    ///
-    /// `…` matches any text within a line, columns may have any width, and any voter may lead.
-    var pattern: String {
-        let lines = output.map { line in
-            line.replacing(/[\\.\[(){}*+?|^$]/) { "\\\($0.output)" }
-                .replacing(/\ *…\ */, with: "[^\n]*")
-                .replacing(/\ +/, with: " +")
-                .replacing(/leader|voter/, with: "(leader|voter)")
-        }
-        return "^\(lines.joined(separator: "\n"))$"
-    }
 }

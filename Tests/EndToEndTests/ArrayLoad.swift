@@ -1,0 +1,152 @@
+import Foundation
+import Glibc
+import Testing
+
+/// A steady load of arrays whose members leave their own evidence on a shared volume.
+///
+/// A member holds a file lock for as long as any of its processes lives, and reports in a journal
+/// when it finds the lock taken. One long task runs throughout, so that drains and losses must move it.
+actor ArrayLoad {
+    /// A line of the journal.
+    private struct Entry {
+        /// `start`, `stopped`, `end` or `overlap` from a task; `drained` or `resume` from the test.
+        let event: Substring
+        let node: Substring
+        let task: Substring
+    }
+
+    private static let arraySize = 4
+    /// Another array is submitted when fewer members than this are unfinished.
+    private static let backlog = 3
+    private static let script = """
+        task=${MAGPIE_ARRAY_ID}_$MAGPIE_ARRAY_INDEX
+        note() { echo "$1 $MAGPIE_NODE_NAME $task" >>/shared/journal; }
+        exec 9>"/shared/lock.$task"
+        flock -n 9 || { note overlap; exit 1; }
+        trap 'note stopped; exit 143' TERM
+        note start
+        eval "$1" && note end
+        """
+
+    /// The node that takes submissions and the operator's commands.
+    private(set) var entry: TestNode
+    private let shared: URL
+    private var arrays: [String] = []
+    private var longArray = ""
+    private var feeder: Task<Void, any Error>?
+
+    init(in shared: URL, through node: TestNode) {
+        self.shared = shared
+        entry = node
+    }
+
+    func enter(through node: TestNode) { entry = node }
+
+    func start() async throws {
+        longArray = try await submit(1, "until [ -e /shared/done ]; do sleep 0.5; done")
+        _ = try await nodeOfLongTask()
+        feeder = Task {
+            var (ended, read) = (0, 0)
+            while !Task.isCancelled {
+                ended += journal(from: &read).count { $0.event == "end" }
+                if arrays.count * Self.arraySize - ended < Self.backlog {
+                    // In a task of its own: a canceled client may still have submitted.
+                    arrays.append(
+                        try await Task { try await submit(Self.arraySize, "sleep 1.5") }.value)
+                }
+                try? await Task.sleep(for: .milliseconds(200))
+            }
+        }
+    }
+
+    func stop() async {
+        feeder?.cancel()
+        _ = await feeder?.result
+    }
+
+    /// Writes a line of the test's into the journal, in order with those of the tasks.
+    nonisolated func note(_ event: String, _ node: String) throws {
+        let file = open(shared.path + "/journal", O_WRONLY | O_APPEND | O_CLOEXEC)
+        defer { close(file) }
+        let line = "\(event) \(node) -\n"
+        try #require(write(file, line, line.utf8.count) == line.utf8.count)
+    }
+
+    /// The present end of the journal, in bytes.
+    nonisolated var mark: Int { journalBytes.count }
+
+    /// Waits until a member starts after `mark`, on the given node or on any.
+    nonisolated func expectStart(on node: String?, after mark: Int) async throws {
+        let line = Data("start \(node ?? "")".utf8)
+        try await eventually("a task starts on \(node ?? "any node")") {
+            journalBytes.dropFirst(mark).range(of: line) != nil
+        }
+    }
+
+    /// Where the long task runs; waits if it is on its way to another node.
+    func nodeOfLongTask() async throws -> String {
+        let task = longArray + "_1"
+        try await eventually("the long task runs") { @Sendable [self] in
+            let lines = journal
+            guard let last = lines.lastIndex(where: { $0.task == task }) else { return false }
+            return !lines[last...].contains { $0.event == "drained" && $0.node == lines[last].node }
+        }
+        return String(journal.last { $0.task == task }?.node ?? "")
+    }
+
+    /// Lets all tasks end, and checks the journal against what the cluster has acknowledged.
+    func finishAndCheck() async throws {
+        feeder?.cancel()
+        try await feeder?.value
+        try Data().write(to: shared.appendingPathComponent("done"))
+        let waited = try await entry.client(["wait", longArray] + arrays)
+        #expect(waited.code == 0, "\(waited.output)\(waited.errors)")
+        let lines = journal
+        let members = arrays.flatMap { id in (1...Self.arraySize).map { "\(id)_\($0)" } }
+        let ended = Set(lines.filter { $0.event == "end" }.map { String($0.task) })
+        let lost = Set(members + [longArray + "_1"]).subtracting(ended)
+        #expect(lost.isEmpty && members.count >= 30, "of \(members.count) members")
+        let overlaps = lines.filter { $0.event == "overlap" }
+        #expect(overlaps.isEmpty)
+        var drained: Set<Substring> = []
+        for line in lines {
+            switch line.event {
+            case "drained": drained.insert(line.node)
+            case "resume": drained.remove(line.node)
+            case _ where drained.contains(line.node): Issue.record("on a drained node: \(line)")
+            default: break
+            }
+        }
+        // Only a drain's deadline sends SIGTERM. The guard kills without a trace.
+        let life = lines.filter { $0.task == longArray + "_1" }
+        let moves = zip(life, life.dropFirst()).filter { $1.event == "start" && $0.node != $1.node }
+        #expect(moves.contains { $0.0.event == "stopped" }, "no deadline moved it: \(life)")
+        #expect(moves.contains { $0.0.event == "start" }, "no loss moved it: \(life)")
+    }
+
+    private func submit(_ count: Int, _ work: String) async throws -> String {
+        let result = try await entry.client(
+            "run", "-d", "--array", "1-\(count)", "--cpus", "1", "-v", "\(shared.path):/shared",
+            "sh", "-c", Self.script, "sh", work)
+        guard result.code == 0 else { throw NeverHappened(description: result.errors) }
+        return result.output.trimmingCharacters(in: .newlines)
+    }
+
+    private nonisolated var journalBytes: Data {
+        FileManager.default.contents(atPath: shared.path + "/journal") ?? Data()
+    }
+
+    private nonisolated var journal: [Entry] {
+        var start = 0
+        return journal(from: &start)
+    }
+
+    /// The entries from a byte offset on, which then moves to the end.
+    private nonisolated func journal(from offset: inout Int) -> [Entry] {
+        let bytes = journalBytes.dropFirst(offset)
+        offset += bytes.count
+        return String(decoding: bytes, as: UTF8.self).split(separator: "\n")
+            .map { $0.split(separator: " ") }.filter { $0.count == 3 }
+            .map { Entry(event: $0[0], node: $0[1], task: $0[2]) }
+    }
+}

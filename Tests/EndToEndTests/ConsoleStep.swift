@@ -1,0 +1,45 @@
+import Foundation
+
+/// One command of a `console` block, and the standard output that the page shows for it.
+struct ConsoleStep {
+    var command: String
+    var output: [String] = []
+
+    static func all(in page: String) -> [ConsoleStep] {
+        var steps: [ConsoleStep] = []
+        var isInBlock = false
+        for line in page.components(separatedBy: "\n") {
+            if line.hasPrefix("```") {
+                isInBlock = line == "```console"
+            } else if isInBlock, line.hasPrefix("$ ") {
+                steps.append(ConsoleStep(command: String(line.dropFirst(2))))
+            } else if isInBlock, let last = steps.indices.last {
+                if steps[last].command.hasSuffix("\\") {
+                    steps[last].command += "\n" + line
+                } else {
+                    steps[last].output.append(line)
+                }
+            }
+        }
+        return steps
+    }
+
+    /// Whether a reader may repeat the command until it shows the expected state.
+    var onlyReads: Bool {
+        ["grep ", "client nodes", "client list", "client logs", "client why"]
+            .contains(where: command.hasPrefix)
+    }
+
+    /// The output as a POSIX regular expression.
+    ///
+    /// `…` matches any text within a line, columns may have any width, and any voter may lead.
+    var pattern: String {
+        let lines = output.map { line in
+            line.replacing(/[\\.\[(){}*+?|^$]/) { "\\\($0.output)" }
+                .replacing(/\ *…\ */, with: "[^\n]*")
+                .replacing(/\ +/, with: " +")
+                .replacing(/leader|voter/, with: "(leader|voter)")
+        }
+        return "^\(lines.joined(separator: "\n"))$"
+    }
+}
