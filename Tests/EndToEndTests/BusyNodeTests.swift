@@ -17,7 +17,8 @@ struct BusyNodeTests {
             // The loop device goes with its last mount.
             defer { umount2(disk, Int32(MNT_DETACH)) }
             try await TestCluster.run(
-                of: 4, preparing: { try await move($0, to: disk) },
+                of: 4, ownOptions: [0: ["--label", "first=yes"]],
+                preparing: { try await move($0, to: disk) },
                 { try await freeze(disk, under: $0) })
         }
     }
@@ -44,12 +45,11 @@ struct BusyNodeTests {
             return voters.count == 3
         }
         let other = try #require(cluster.nodes.first { !voters.contains($0.name) })
-        try #require(try await first.client("run", "-d", "sleep", "1000").code == 0)
+        let run = try await first.client("run", "-d", "--constraint", "first=yes", "sleep", "1000")
+        try #require(run.code == 0 && other !== first, "\(run.errors)")
         try await eventually("the task runs") {
             try await cluster.tasks(seenBy: first).first?.state == "running"
         }
-        let name = try await cluster.tasks(seenBy: first).first?.node
-        let holder = try #require(cluster.nodes.first { $0.name == name })
         // The script thaws the disk by itself if this process dies.
         let script = """
             fsfreeze -f "$1" && touch "$1.frozen" || exit
@@ -60,11 +60,11 @@ struct BusyNodeTests {
         try await eventually("the disk is frozen") { access(disk + ".frozen", F_OK) == 0 }
         // A claim gives the voters something to store, and a silent node something to log.
         async let submission = first.client("run", "-d", "true")
-        if other !== holder, other !== first { await other.signal(SIGSTOP) }
+        await other.signal(SIGSTOP)
         let renewing = Task {
-            let before = try await renewals(of: holder)
+            let before = try await renewals(of: first)
             try await eventually("renewals go on", within: .seconds(30)) {
-                try await renewals(of: holder) >= before + 7
+                try await renewals(of: first) >= before + 7
             }
         }
         let result = await renewing.result
@@ -76,7 +76,7 @@ struct BusyNodeTests {
         try await eventually("work starts again") {
             try await cluster.tasks(seenBy: first).last?.state == "complete"
         }
-        let task = try #require(try await cluster.tasks(seenBy: holder).first)
+        let task = try #require(try await cluster.tasks(seenBy: first).first)
         #expect(task.state == "running" && task.attempt == 1)
     }
 
