@@ -48,6 +48,8 @@ final class VirtualNetwork {
     enum Event {
         case packet([UInt8], from: Int, Channel)
         case wake
+        /// The machine has spent the CPU time for this event.
+        indirect case handled(Event)
     }
 
     /// A packet as it was sent, for replays.
@@ -81,6 +83,8 @@ final class VirtualNetwork {
     var isOpen: (_ from: Int, _ to: Int, Channel) -> Bool = { _, _, _ in true }
     /// By how much later than they wish machines are woken.
     var lag: [Int: Duration] = [:]
+    /// Set to make events cost CPU time.
+    var processors: Processors?
     /// Set to keep every packet that is sent.
     var recorded: [Recorded]?
     private var heap: [Due] = []
@@ -228,6 +232,7 @@ final class VirtualNetwork {
             machines[number].notes.riders.append((rider, sender, isAnswer))
         case .memberChanged(let member, _):
             machines[number].notes.changes.append((now, member.id, member.state))
+            if let cost = processors?.costs.memberChange { processors?.charge(cost, to: number) }
         case .persist(let writes): store(writes, number)
         case .joined: machines[number].notes.joinedAt = now
         case .joinRefused(let refusal): machines[number].notes.refusal = refusal
@@ -309,27 +314,42 @@ final class VirtualNetwork {
             if let condition, condition() { return now - begun }
             let due = pop()
             now = max(now, due.at)
-            deliver(due)
+            if processors == nil { deliver(due.event, to: due.to) } else { process(due) }
         }
         if let condition, condition() { return now - begun }
         now = end
         return duration
     }
 
-    private func deliver(_ due: Due) {
-        guard machines[due.to].membership != nil else { return }
-        if machines[due.to].isFrozen {
-            if machines[due.to].backlog.count < 512 { machines[due.to].backlog.append(due.event) }
+    /// Lets an event wait for its machine's CPU, and delivers it when its cost is paid.
+    private func process(_ due: Due) {
+        if case .handled(let event) = due.event {
+            deliver(event, to: due.to)
+            processors?.end(due.to)
+        } else {
+            processors?.add(due.event, for: due.to)
+        }
+        while let next = processors?.begin() {
+            push(.handled(next.event), to: next.machine, at: now + next.cost)
+        }
+    }
+
+    private func deliver(_ event: Event, to number: Int) {
+        guard machines[number].membership != nil else { return }
+        if machines[number].isFrozen {
+            if machines[number].backlog.count < 512 { machines[number].backlog.append(event) }
             return
         }
-        switch due.event {
+        switch event {
         case .packet(let bytes, let from, let channel):
-            tell(due.to, .received(bytes, from: VirtualNetwork.address(from), via: channel))
+            tell(number, .received(bytes, from: VirtualNetwork.address(from), via: channel))
         case .wake:
-            guard let wake = machines[due.to].nextWake else { return }
-            guard wake <= now else { return push(.wake, to: due.to, at: wake) }
-            machines[due.to].nextWake = nil
-            tell(due.to, .deadlineReached)
+            guard let wake = machines[number].nextWake else { return }
+            guard wake <= now else { return push(.wake, to: number, at: wake) }
+            machines[number].nextWake = nil
+            tell(number, .deadlineReached)
+        case .handled:
+            preconditionFailure("`process` unwraps handled events")
         }
     }
 
