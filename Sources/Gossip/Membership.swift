@@ -6,9 +6,9 @@ package import Model
 /// the actions that they return, in order; the extensions in `Routing/` do that topic by topic.
 ///
 /// Source: Das, Gupta, Motivala, "SWIM" (DSN 2002); Dadgar, Phillips, Currey, "Lifeguard" (2017).
-/// Deviations: no member's claim makes another dead, each node runs its own probe and timer; members sign
-/// what they say about themselves, indirect acks too; probes carry a fingerprint of the view; reconnection
-/// to dead members never ends.
+/// Deviations: no single member's claim makes another dead, and only a suspicion that witnesses have
+/// confirmed is gossiped; members sign what they say about themselves, indirect acks too; probes carry a
+/// fingerprint of the view; reconnection to dead members never ends.
 package struct Membership: Sendable {
     var context: NodeContext
 
@@ -138,7 +138,7 @@ package struct Membership: Sendable {
         if let due = joiner?.nextDeadline { return due }
         guard isMember else { return nil }
         if let due = duplicates.nextDeadline { return due }
-        var next = detector.nextDeadline(table: table)
+        var next = detector.nextDeadline(table: table, context: context)
         next.bringForward(to: relays.nextDue)
         next.bringForward(to: arbiter.nextDeadline)
         next.bringForward(to: antiEntropy.nextDeadline)
@@ -163,13 +163,14 @@ package struct Membership: Sendable {
         for inquiry in arbiter.inquiries.due(at: now) {
             perform(arbiter.timeOut(inquiry, sessions: sessions, context: context), emit: emit)
         }
-        SuspicionRules.expire(in: &table, at: now, emit: emit)
+        perform(detector.advanceSuspicions(table: &table, context: context, emit: emit), emit: emit)
         if detector.isRoundProbeDue(at: now) { probeNext(emit: emit) }
         perform(detector.probeSuspects(table: table, context: &context), emit: emit)
         if let partner = antiEntropy.duePartner(table: table, context: &context) {
             sendView(to: partner, wantsReply: true, emit: emit)
         }
         if detector.isReconnectionDue(at: now) { reconnect(emit: emit) }
+        disseminator.pace(detector.gossipPause(context: context), at: now)
         let gossip = disseminator.gossip(
             own: local.alive, table: table, sessions: sessions, context: &context)
         send(gossip, emit: emit)

@@ -10,9 +10,9 @@ extension Membership {
 
     /// Acts as if this node's probe of a member had failed.
     mutating func failProbe(of node: NodeID) {
-        let actions = detector.suspect(node, table: &table, identity: identity, context: context) {
-            _ in
-        }
+        let actions = detector.suspect(
+            node, reachable: nil, table: &table, identity: identity, context: context
+        ) { _ in }
         perform(actions) { _ in }
     }
 

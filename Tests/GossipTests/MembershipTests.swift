@@ -262,22 +262,16 @@ import Testing
 }
 
 @Suite struct SuspicionTests {
-    @Test func `each confirmation shortens the wait, down to the shortest`() {
-        let accuser = GossipBench.key(1).id
-        var suspicion = Suspicion(
-            at: .zero, witness: accuser, shortest: .seconds(4), longest: .seconds(24),
-            confirmationsNeeded: 2)
-        #expect(suspicion.deadline == .zero + .seconds(24))
-        let repeated = suspicion.confirm(by: accuser)
-        #expect(!repeated)
-        let first = suspicion.confirm(by: GossipBench.key(2).id)
-        #expect(first)
-        let middle = suspicion.deadline
-        #expect(middle < .zero + .seconds(24) && middle > .zero + .seconds(4))
-        _ = suspicion.confirm(by: GossipBench.key(3).id)
-        #expect(suspicion.deadline == .zero + .seconds(4))
-        let late = suspicion.confirm(by: GossipBench.key(4).id)
-        #expect(!late)
+    @Test func `each accuser counts once, and three are enough`() {
+        var accusations = Accusations()
+        for number in 1...3 {
+            let accuser = GossipBench.key(number).id
+            #expect(accusations.isNews(accuser) && !accusations.isConfirmed)
+            accusations.add(
+                SuspectStatement(subject: GossipBench.key(9).id, incarnation: 1, accuser: accuser))
+            #expect(!accusations.isNews(accuser))
+        }
+        #expect(accusations.isConfirmed && !accusations.isNews(GossipBench.key(4).id))
     }
 
     @Test(arguments: [

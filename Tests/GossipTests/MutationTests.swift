@@ -32,7 +32,25 @@ import Testing
         case .admitsByAnyToken: return try leakedToken(isIn ? bug : nil)
         case .believesAnyAmendment: return try lieOnEviction(network)
         case .hearsEvicted: return try thiefOfAnEvictedKey(network)
+        case .countsRepeatedAccuser: return try repeatedAccusation(network)
         }
+    }
+
+    /// A thief sends three copies of its accusation while the member pauses for less than a suspicion lasts.
+    private func repeatedAccusation(_ network: VirtualNetwork) throws -> String? {
+        let thief = try #require(network.machines[4].membership)
+        let incarnation = try #require(thief.member(network.id(2))).incarnation
+        let accusation = network.accusation(of: 2, incarnation: incarnation, by: 4)
+        let begin = network.now
+        network.kill(4)
+        network.freeze(2)
+        network.speak(
+            as: 4, boot: thief.boot, to: 0, .rumours([accusation, accusation, accusation]))
+        network.run(for: .milliseconds(2_900))
+        network.thaw(2)
+        network.run(for: .seconds(5))
+        let deaths = network.deaths(of: [2], seenBy: 0..<4, since: begin)
+        return deaths == 0 ? nil : "one key has made a member dead"
     }
 
     /// A member that does not vote says that another one is shut out.

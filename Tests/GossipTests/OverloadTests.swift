@@ -28,7 +28,58 @@ import Testing
         network.processors = Processors(
             machines: 40, cores: 40,
             costs: Processors.Costs(datagram: .milliseconds(15), frame: .milliseconds(45)))
-        let failures = failuresAfterLoss(in: network)
-        withKnownIssue("every member probes every suspect") { #expect(failures == 0) }
+        #expect(failuresAfterLoss(in: network) == 0)
+    }
+
+    /// Each cost is twice what real daemons were measured to need on two slow cores.
+    @Test func `two hundred nodes on two cores do the same`() throws {
+        let network = VirtualNetwork(seed: 1, count: 200)
+        try network.startFormed()
+        network.processors = Processors(
+            machines: 200, cores: 2,
+            costs: Processors.Costs(
+                datagram: .milliseconds(1), frame: .milliseconds(1), kilobyte: .microseconds(100),
+                handshake: .milliseconds(4), memberChange: .milliseconds(1)))
+        #expect(failuresAfterLoss(in: network) == 0)
+    }
+
+    /// Node 0's probes of some members fail and are answered late; then it probes one that is gone.
+    @Test(arguments: [(1, true), (2, false)])
+    func `a node sends a single ping once two members have replied late`(
+        lateCount: Int, asksForHelp: Bool
+    ) throws {
+        let network = VirtualNetwork(seed: 1, count: 10)
+        try network.form()
+        for number in 0..<10 {
+            network.machines[number].membership?.detector.resume(at: .distantFuture)
+        }
+        for number in 1...lateCount {
+            network.freeze(number)
+            network.tell(0, .streamEnded(network.id(number)))
+        }
+        network.run(for: .milliseconds(1_100))
+        for number in 1...lateCount { network.thaw(number) }
+        network.run(for: .milliseconds(100))
+        try #require(network.allSee(0..<10))
+        network.kill(9)
+        network.recorded = []
+        let accusation = network.accusation(of: 9, incarnation: 1, by: 8)
+        network.machines[0].membership?.merge([accusation], from: nil) { _ in }
+        network.tell(0, .deadlineReached)
+        network.run(for: .milliseconds(950))
+        let sent = (network.recorded ?? []).count { $0.from == 0 }
+        #expect(asksForHelp ? sent >= 10 : sent == 1)
+    }
+
+    /// In a queue of more than eight seconds every answer expires.
+    @Test func `an expired answer to a challenge causes no new challenge`() throws {
+        let network = VirtualNetwork(seed: 1, count: 3)
+        try network.startFormed()
+        let boot = try #require(network.machines[1].membership?.boot)
+        network.recorded = []
+        network.speak(as: 1, boot: boot, to: 0, .challengeAnswer(number: 7, floor: 0))
+        #expect(network.recorded?.isEmpty == true)
+        network.speak(as: 1, boot: boot, to: 0, .ping(number: 7, view: 0, []))
+        #expect(network.recorded?.count == 1)
     }
 }

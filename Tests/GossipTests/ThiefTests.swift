@@ -42,13 +42,15 @@ import Testing
             incarnation: network.machines[1].membership?.member(network.id(2))?.incarnation
                 ?? 0, by: 3)
         network.speak(as: 3, boot: boot, to: 1, .rumours([accusation]))
-        #expect(network.state(of: 2, at: 1) == .suspect)
         var membership = try #require(network.machines[1].membership)
         // Time passes for the timer alone; the own probe has not even begun.
-        SuspicionRules.expire(in: &membership.table, at: network.now + .seconds(3_600)) { _ in
+        #expect(membership.table.suspects.contains(network.id(2)))
+        membership.context.advance(to: network.now + .seconds(3_600))
+        let context = membership.context
+        _ = membership.detector.advanceSuspicions(table: &membership.table, context: context) { _ in
             Issue.record("nothing may come of it")
         }
-        #expect(membership.member(network.id(2))?.state == .suspect)
+        #expect(membership.member(network.id(2))?.state == .alive)
     }
 
     @Test func `nobody drives another one's incarnation up`() throws {

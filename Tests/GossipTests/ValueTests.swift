@@ -165,13 +165,11 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     @Test(arguments: rows.indices)
     func `confirmations shorten the wait by the logarithm`(index: Int) {
         let row = SuspicionTimingTests.rows[index]
-        var suspicion = Suspicion(
-            at: .zero, witness: node(0), shortest: .seconds(1), longest: .seconds(101),
+        let suspicion = Suspicion(
+            started: .zero, shortest: .seconds(1), longest: .seconds(101),
             confirmationsNeeded: row.needed)
-        for witness in 0..<row.confirmations { _ = suspicion.confirm(by: node(witness + 1)) }
-        let wait = (suspicion.deadline - .zero).seconds
+        let wait = (suspicion.deadline(accusers: 1 + row.confirmations) - .zero).seconds
         #expect(Int((101 - wait).rounded()) == row.hundredths)
-        #expect(suspicion.witnesses.count <= row.needed + 1)
     }
 
     private struct Size {
@@ -195,8 +193,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         let network = VirtualNetwork(seed: 1, count: 1)
         try network.found()
         let membership = try #require(network.machines[0].membership)
-        let suspicion = SuspicionRules.suspicion(
-            by: node(1), among: size.count, context: membership.context)
+        let suspicion = SuspicionRules.suspicion(among: size.count, context: membership.context)
         let shortest = suspicion.shortest.nanoseconds / 1_000_000
         #expect(abs(shortest - size.shortestMillis) <= 1)
         #expect(suspicion.longest == suspicion.shortest * 6.0)
@@ -205,10 +202,10 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
 
     @Test func `a standstill puts off the end`() {
         var suspicion = Suspicion(
-            at: .zero, witness: node(0), shortest: .seconds(1), longest: .seconds(2),
+            started: .zero, shortest: .seconds(1), longest: .seconds(2),
             confirmationsNeeded: 0)
         suspicion.standstill += .seconds(30)
-        #expect(suspicion.deadline == .zero + .seconds(31))
+        #expect(suspicion.deadline(accusers: 1) == .zero + .seconds(31))
     }
 }
 

@@ -70,18 +70,14 @@ extension SwimStudy {
         let noted = Suspicions()
         cluster.watch = { from, to, bytes, channel in
             guard channel == .datagram,
-                GossipInspection.kind(of: bytes) == GossipInspection.pingKind,
+                let number = GossipInspection.probeNumber(of: bytes),
                 cluster.member(to, at: from)?.state == .alive
             else { return }
-            noted.probes += 1
+            noted.probes.insert(number)
         }
-        cluster.observe = { _, member, state in
+        cluster.observe = { _, _, state in
             switch state {
-            case .suspect:
-                // Whoever hears of a suspicion probes the suspect itself, and those probes are not
-                // counted; nor is what they find.
-                let last = noted.suspectedAt.updateValue(cluster.now, forKey: member)
-                if last.map({ cluster.now - $0 > period * 10 }) ?? true { noted.suspicions += 1 }
+            case .suspect: noted.suspicions += 1
             case .dead: noted.deaths += 1
             case .alive, .left, .evicted: break
             }
@@ -90,27 +86,27 @@ extension SwimStudy {
         var shares: [Double] = []
         // Batches, whose means are independent enough.
         for _ in 0..<20 {
-            noted.probes = 0
+            noted.probes = []
             noted.suspicions = 0
             cluster.run(for: period * (Double(lossyProbes) / 20 / Double(count)))
-            if noted.probes > 0 {
-                shares.append(Double(noted.suspicions) / Double(noted.probes))
+            if !noted.probes.isEmpty {
+                shares.append(Double(noted.suspicions) / Double(noted.probes.count))
             }
         }
         return [
             SwimRow(
-                "probes of healthy nodes that fail, 10 % loss", unit: "",
+                "probes of healthy nodes that fail, 30 % loss", unit: "",
                 theory: theory.failureShare(loss: SwimStudy.loss), samples: shares),
             SwimRow(
-                "healthy nodes shown as failed, 10 % loss", unit: "", theory: 0,
+                "healthy nodes shown as failed, 30 % loss", unit: "", theory: 0,
                 measured: Double(noted.deaths)),
         ]
     }
 
     private final class Suspicions {
-        var probes = 0
+        /// By their numbers, since a probe repeats its ping.
+        var probes: Set<UInt64> = []
         var suspicions = 0
-        var suspectedAt: [NodeID: Instant] = [:]
         var deaths = 0
     }
 }

@@ -34,7 +34,7 @@ package struct SwimStudy: Sendable {
     }
 
     /// The share of packets that are lost in the part on losses.
-    static let loss = 0.1
+    static let loss = 0.3
     /// How many nodes there are at most in the part on losses: it does not depend on their number.
     static let lossyNodesMax = 64
     /// How many members a node tells in person that it leaves, as `Membership` does.

@@ -65,13 +65,14 @@ struct SwimTheory {
 
     // MARK: False suspicions
 
-    /// The chance that a probe of a healthy member fails when so many packets are lost: probe or
-    /// answer, the same by stream, and all the ways by way of helpers.
+    /// The chance that a probe of a healthy member fails when so many packets are lost: each direct ping
+    /// or its ack, the same by stream, and the way through each helper.
     func failureShare(loss: Double) -> Double {
         let arrives = 1 - loss
         let direct = arrives * arrives
         let indirect = direct * direct
-        var share = (1 - direct) * (1 - direct)
+        var share = 1 - direct
+        for _ in 0..<configuration.pingsPerProbe { share *= 1 - direct }
         for _ in 0..<configuration.indirectCount { share *= 1 - indirect }
         return share
     }

@@ -52,6 +52,10 @@ extension Membership {
             // It may be a replay: nothing in it is believed, and the ack has the same size.
             let ack = GossipMessage.ack(number: number, view: fingerprint, [], rider: rider)
             send(ack, to: packet.sender, via: .datagram, emit: emit)
+        case .challengeAnswer:
+            // It is too late. Another challenge would start a loop that lasts as long as queues are long,
+            // and keeps them so. The sender's next packet is challenged instead.
+            emit(.dropped(reason: "unproven boot"))
         default:
             let (challenge, isHeld) = sessions.hold(
                 packet, table: table, key: identity.key, context: context)

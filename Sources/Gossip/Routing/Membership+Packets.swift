@@ -49,6 +49,7 @@ extension Membership {
             introduce(to: packet.sender, emit: emit)
         }
         guard packet.sender != id else { return receiveUnderOwnKey(packet, emit: emit) }
+        detector.noteLateReply(packet, table: &table, context: context, emit: emit)
         guard verifyInstance(of: packet, emit: emit) else { return }
         sessions.record(packet, at: context.now)
         dispatch(packet, emit: emit)
@@ -81,7 +82,7 @@ extension Membership {
             merge(rumours, from: sender, emit: emit)
             if packet.channel == .stream { disseminator.forget(rumours) }
         case .exchange(let rumours, let wantsReply):
-            merge(rumours, from: sender, emit: emit)
+            merge(rumours, from: sender, isView: true, emit: emit)
             if wantsReply { answerViewRequest(from: sender, emit: emit) }
         case .wantAdmission(let node):
             answerLookup(of: node, from: sender, emit: emit)

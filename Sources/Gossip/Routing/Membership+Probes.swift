@@ -7,13 +7,21 @@ extension Membership {
             switch action {
             case .ping(let probe, let channel):
                 ping(probe, via: channel, emit: emit)
+            case .repeatPing(let probe):
+                let rumours = disseminator.loadRepeat(
+                    for: probe.target, own: local.alive, table: table, sessions: sessions,
+                    context: context)
+                let ping = GossipMessage.ping(
+                    number: probe.number, view: fingerprint, rumours,
+                    rider: rumours.isEmpty ? rider : [])
+                send(ping, to: probe.target, via: .datagram, emit: emit)
             case .askForHelp(let probe, let helper):
                 let request = GossipMessage.pingRequest(number: probe.number, target: probe.target)
                 send(request, to: helper, via: .datagram, emit: emit)
-            case .spread(let accusation):
-                spread(.suspect(accusation))
-            case .exchangeViews(let member):
-                sendView(to: member, wantsReply: true, emit: emit)
+            case .accuse(let accusation, let member):
+                send(.rumours([.suspect(accusation)]), to: member, via: .datagram, emit: emit)
+            case .spread(let quorum):
+                disseminator.spread(together: quorum.map(Rumour.suspect), context: context)
             }
         }
     }

@@ -13,7 +13,10 @@ extension Membership {
     ///
     /// Members pass on only what they have verified. So the first forged rumour ends the reading, and its
     /// sender cannot make this node verify thousands.
-    mutating func merge(_ rumours: [Rumour], from sender: NodeID?, emit: (GossipEffect) -> Void) {
+    mutating func merge(
+        _ rumours: [Rumour], from sender: NodeID?, isView: Bool = false,
+        emit: (GossipEffect) -> Void
+    ) {
         guard !rumours.isEmpty else { return }
         for case .amendment(let certificate) in rumours {
             let verdict = identity.check(certificate, context: context)
@@ -29,6 +32,15 @@ extension Membership {
             if leaves[admission.nodeKey.id] == nil { spread(.admission(admission)) }
         }
         guard !isForged else { return emit(.dropped(reason: "forged statement")) }
+        var accusationCounts: [NodeID: Int] = [:]
+        for case .suspect(let accusation) in rumours {
+            accusationCounts[accusation.subject, default: 0] += 1
+        }
+        func origin(of accusation: SuspectStatement) -> SuspicionRules.Origin {
+            if isView { return .view }
+            let count = accusationCounts[accusation.subject, default: 0]
+            return count >= Accusations.quorum ? .quorum : .single
+        }
         for rumour in rumours {
             let isValid =
                 switch rumour {
@@ -36,7 +48,8 @@ extension Membership {
                 case .alive(let alive):
                     merge(alive, leave: leaves[alive.subject], from: sender, emit: emit)
                 case .leave(let leave): merge(leave, emit: emit)
-                case .suspect(let accusation): merge(accusation, from: sender, emit: emit)
+                case .suspect(let accusation):
+                    merge(accusation, origin: origin(of: accusation), from: sender, emit: emit)
                 }
             guard isValid || identity.isSignedWithRetiredKey(rumour) else {
                 return emit(.dropped(reason: "forged statement"))
@@ -86,17 +99,19 @@ extension Membership {
     }
 
     private mutating func merge(
-        _ accusation: SuspectStatement, from sender: NodeID?, emit: (GossipEffect) -> Void
+        _ accusation: SuspectStatement, origin: SuspicionRules.Origin, from sender: NodeID?,
+        emit: (GossipEffect) -> Void
     ) -> Bool {
         guard accusation.subject != id else {
             if local.hasRefuted(accusation) { disseminator.repeatRefutation(to: sender) }
             let verdict = local.check(accusation, identity: identity, context: context, emit: emit)
             return perform(verdict, emit: emit)
         }
-        let verdict = detector.accused(
-            accusation, table: &table, identity: identity, context: &context, emit: emit)
-        if verdict == .suspected { spread(.suspect(accusation)) }
-        return verdict != .forged
+        let actions = detector.accused(
+            accusation, origin: origin, table: &table, identity: identity, context: context,
+            emit: emit)
+        perform(actions ?? [], emit: emit)
+        return actions != nil
     }
 
     /// Hands another member's verified alive message to every component that follows the members.
@@ -126,6 +141,11 @@ extension Membership {
         case .refute(let incarnation):
             detector.wasSuspected()
             announce(above: incarnation, emit: emit)
+            // The timers are running everywhere, so the refutation gets a head start.
+            if !detector.isCongested(at: context.now), local.admitsDirectRefutation(at: context.now)
+            {
+                tellDirectly(.alive(local.alive), emit: emit)
+            }
         case .leave:
             leave(emit: emit)
         }
@@ -147,9 +167,13 @@ extension Membership {
         guard
             let leave = local.leave(table: &table, identity: identity, context: context, emit: emit)
         else { return }
-        for member in table.drawOthers(LocalMember.directRecipientsMax, using: &context.random) {
-            send(.rumours([.leave(leave)]), to: member, via: .datagram, emit: emit)
-        }
+        tellDirectly(.leave(leave), emit: emit)
         spread(.leave(leave))
+    }
+
+    private mutating func tellDirectly(_ rumour: Rumour, emit: (GossipEffect) -> Void) {
+        for member in table.drawOthers(LocalMember.directRecipientsMax, using: &context.random) {
+            send(.rumours([rumour]), to: member, via: .datagram, emit: emit)
+        }
     }
 }

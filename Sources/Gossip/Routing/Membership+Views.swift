@@ -12,6 +12,7 @@ extension Membership {
             // Its admission came without its alive message.
             lookUp(sender, asking: sender, source: packet.source, emit: emit)
         }
+        guard !detector.isCongested(at: context.now) else { return }
         let isDue = antiEntropy.viewsDiffered(
             from: sender, isGossiping: !disseminator.isEmpty, table: table, context: context)
         if isDue { sendView(to: sender, wantsReply: true, emit: emit) }

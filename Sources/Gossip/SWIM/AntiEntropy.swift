@@ -8,6 +8,8 @@ struct AntiEntropy: Sendable {
     private(set) var nextDeadline: Instant
     /// Since when every fingerprint received has differed from this node's.
     private var divergedSince: Instant?
+    /// How many exchanges that has started.
+    private var repairCount = 0
     /// How many periodic exchanges in a row were skipped; the first one after a start never is.
     private var skippedCount = GossipConfiguration.exchangesSparedMax
     /// Limits lookups of what a member has mentioned and not sent.
@@ -15,6 +17,8 @@ struct AntiEntropy: Sendable {
     /// When the next unknown sender may be looked up.
     private var nextSenderLookup: Instant = .zero
 
+    /// How often the wait between exchanges doubles while the fingerprints keep differing.
+    private static let doublingsMax = 3
     /// The least time between two lookups of unknown senders.
     private static let senderLookupInterval: Duration = .milliseconds(50)
 
@@ -64,12 +68,16 @@ struct AntiEntropy: Sendable {
     }
 
     /// Notes a fingerprint that equals this node's.
-    mutating func viewsAgreed() { divergedSince = nil }
+    mutating func viewsAgreed() {
+        divergedSince = nil
+        repairCount = 0
+    }
 
     /// Notes a fingerprint that differs; returns whether to exchange views with its sender.
     ///
     /// When all fingerprints differ for a probe interval, this node has missed something. Rumours that are
-    /// still spreading delay the exchange, but not forever.
+    /// still spreading delay the exchange, but not forever. While members keep changing, no exchange ends
+    /// the difference, so each one doubles the wait.
     mutating func viewsDiffered(
         from sender: NodeID, isGossiping: Bool, table: MemberTable, context: NodeContext
     ) -> Bool {
@@ -77,11 +85,12 @@ struct AntiEntropy: Sendable {
             divergedSince = context.now
             return false
         }
-        let delay = context.configuration.probeInterval * (isGossiping ? 4 : 1)
+        let delay = context.configuration.probeInterval * ((isGossiping ? 4 : 1) << repairCount)
         guard context.now - since >= delay, table.state(of: sender)?.isProbed == true else {
             return false
         }
         divergedSince = context.now
+        repairCount = min(repairCount + 1, AntiEntropy.doublingsMax)
         return true
     }
 

@@ -8,6 +8,8 @@ struct Disseminator: Sendable {
     private var newcomers = Newcomers()
     /// When the next gossip packets go out, if rumours wait.
     private var nextGossip: Instant = .distantFuture
+    /// When the last ones went out.
+    private var lastGossip: Instant = .zero
     /// The last member that sent an accusation which this node had refuted; the next packet to it carries
     /// the refutation.
     private var uninformed: NodeID?
@@ -44,9 +46,16 @@ struct Disseminator: Sendable {
 
     /// Queues a rumour; it goes out soon, even without a probe to carry it.
     mutating func spread(_ rumour: Rumour, context: NodeContext) {
+        spread(together: [rumour], context: context)
+    }
+
+    /// Queues rumours of one topic that always share a packet.
+    mutating func spread(together rumours: [Rumour], context: NodeContext) {
         let (now, interval) = (context.now, context.configuration.rumourInterval)
-        newcomers.keep(rumour, tellAt: now + interval / 6, atLatest: now + interval / 2)
-        queue.insert(rumour)
+        for rumour in rumours {
+            newcomers.keep(rumour, tellAt: now + interval / 6, atLatest: now + interval / 2)
+        }
+        queue.insert(together: rumours)
         nextGossip = min(nextGossip, now + Disseminator.eagerInterval(context))
     }
 
@@ -86,6 +95,11 @@ struct Disseminator: Sendable {
     /// Moves overdue gossip to `now`, after a wait that was no stall.
     mutating func resume(at now: Instant) { nextGossip = max(nextGossip, now) }
 
+    /// Delays gossip that is due until `pause` after the last; probes and acks still carry the rumours.
+    mutating func pace(_ pause: Duration, at now: Instant) {
+        if nextGossip <= now { nextGossip = max(nextGossip, lastGossip + pause) }
+    }
+
     // MARK: Output
 
     /// What a probe or ack carries: rumours, and the payload if the rumours about the receiver leave room.
@@ -100,14 +114,25 @@ struct Disseminator: Sendable {
         return (rumours, sizeBytes < Disseminator.newsSizeBytesMax ? payload : [])
     }
 
-    /// The rumours for one datagram: first those about the receiver, so that it can refute them (Lifeguard
-    /// §IV.C, buddy system), then those sent least often.
+    /// What a repeated ping carries: no gossip, because its receiver is probably gone.
+    mutating func loadRepeat(
+        for receiver: NodeID, own: AliveStatement, table: MemberTable, sessions: PeerSessions,
+        context: NodeContext
+    ) -> [Rumour] {
+        piggyback(
+            for: receiver, reservingBytes: Disseminator.newsSizeBytesMax, own: own, table: table,
+            sessions: sessions, context: context)
+    }
+
+    /// The rumours for one datagram: first those about the receiver, then those sent least often.
     mutating func piggyback(
         for receiver: NodeID, reservingBytes: Int = 0, own: AliveStatement, table: MemberTable,
         sessions: PeerSessions, context: NodeContext
     ) -> [Rumour] {
         var rumours: [Rumour] = []
-        if let accusation = table[receiver]?.accusation { rumours.append(.suspect(accusation)) }
+        if let accusation = table[receiver]?.accusationToRefute(for: table.owner) {
+            rumours.append(.suspect(accusation))
+        }
         if sessions.isOutdated(receiver, in: table), let alive = table[receiver]?.alive {
             // So that it can override its earlier alive message, or notice a duplicate.
             rumours.append(.alive(alive))
@@ -128,6 +153,7 @@ struct Disseminator: Sendable {
         own: AliveStatement, table: MemberTable, sessions: PeerSessions, context: inout NodeContext
     ) -> [Outgoing] {
         guard nextGossip <= context.now else { return [] }
+        lastGossip = context.now
         let targets = drawTargets(table: table, context: &context)
         var messages: [Outgoing] = []
         for target in targets where !queue.isEmpty {

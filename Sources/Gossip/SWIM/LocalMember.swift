@@ -24,14 +24,16 @@ struct LocalMember: Sendable {
     /// When a leaving node reports that it has left; `nil` unless it is leaving.
     private(set) var leaveDeadline: Instant?
     private var refutationLimit: RateLimit
+    private var directRefutationLimit: RateLimit
 
-    /// How many members a leaving node, or one with a new key, tells directly.
+    /// How many members a node that leaves, refutes or has a new key tells directly.
     static let directRecipientsMax = 64
 
     init(alive: AliveStatement, metadata: NodeMetadata, at now: Instant) {
         self.alive = alive
         self.metadata = metadata
         refutationLimit = RateLimit(perSecond: GossipConfiguration.refutationsPerSecondMax, at: now)
+        directRefutationLimit = RateLimit(perSecond: 1, at: now)
     }
 
     /// Whether the node has sent its leave message.
@@ -161,6 +163,11 @@ struct LocalMember: Sendable {
     /// Whether an accusation is out of date; its sender has then missed the refutation.
     func hasRefuted(_ accusation: SuspectStatement) -> Bool {
         !isLeaving && accusation.incarnation < alive.incarnation
+    }
+
+    /// Whether a refutation is sent to some members directly; a flood of accusations gets gossip only.
+    mutating func admitsDirectRefutation(at now: Instant) -> Bool {
+        directRefutationLimit.admits(at: now)
     }
 
     private mutating func admitsRefutation(at now: Instant, emit: (GossipEffect) -> Void) -> Bool {

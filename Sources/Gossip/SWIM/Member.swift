@@ -10,19 +10,10 @@ struct Member: Sendable {
     /// Its goodbye, once it has said one; it holds until the member says that it is alive again,
     /// with a higher incarnation.
     var leave: LeaveStatement?
-    /// Why it is suspect or dead; shown to it, so that it can refute.
-    ///
-    /// This node's own accusation, or the first foreign one until there is an own one.
-    var accusation: SuspectStatement?
+    /// Why it is suspect or dead.
+    var accusations = Accusations()
+    /// Runs from the first accusation; a single foreign one leaves the state alive.
     var suspicion: Suspicion?
-    /// The incarnation at which it has answered a foreign suspicion in person.
-    var clearedIncarnation: UInt64?
-    /// Who has accused it since, at that incarnation: a reason to look, and witnesses should the
-    /// own probe fail.
-    var doubters: [NodeID] = []
-
-    /// How many accusers of a cleared member are told apart.
-    static let doubtersMax = 4
 
     var words: RateLimit?
 
@@ -43,8 +34,24 @@ struct Member: Sendable {
     /// Drops the suspicion timer and all accusations.
     mutating func clearSuspicion() {
         suspicion = nil
-        accusation = nil
-        doubters = []
+        accusations = Accusations()
+    }
+
+    /// The accusation that tells other nodes of its death; the node's own if there is one.
+    ///
+    /// A death that nobody has confirmed is not passed on: more likely this node was cut off.
+    func evidenceOfDeath(for node: NodeID) -> SuspectStatement? {
+        guard state == .dead, accusations.count > 1 else { return nil }
+        return accusations[node] ?? accusations.statements.first
+    }
+
+    /// The accusation that it is shown, so that it refutes (Lifeguard §IV.C, buddy system).
+    ///
+    /// A refutation is gossiped to every node and written to every disk. While only a few nodes suspect the
+    /// member, its acks are enough.
+    func accusationToRefute(for node: NodeID) -> SuspectStatement? {
+        guard suspicion?.needsRefutation == true else { return evidenceOfDeath(for: node) }
+        return accusations[node] ?? accusations.statements.first
     }
 
     var id: NodeID { alive.subject }

@@ -112,11 +112,6 @@ struct MemberTable: Sendable {
     /// Adds a member or replaces its entry.
     mutating func place(_ member: Member) {
         revision += 1
-        if member.suspicion == nil {
-            suspects.remove(member.id)
-        } else {
-            suspects.insert(member.id)
-        }
         let former = put(member)
         fingerprint ^= (former?.fingerprint ?? 0) ^ member.fingerprint
     }
@@ -132,7 +127,7 @@ struct MemberTable: Sendable {
         emit(.memberChanged(moved.info, previous: member.state))
     }
 
-    /// Changes bookkeeping of a member that neither `revision`, `suspects` nor `fingerprint` depends on.
+    /// Changes bookkeeping of a member that neither `revision` nor `fingerprint` depends on.
     mutating func annotate(_ node: NodeID, _ change: (inout Member) -> Void) {
         guard var member = self[node] else { return }
         change(&member)
@@ -144,6 +139,11 @@ struct MemberTable: Sendable {
     private mutating func put(_ member: Member) -> Member? {
         let former = members[member.id]?.value
         members[member.id] = Shared(member)
+        if member.suspicion == nil {
+            suspects.remove(member.id)
+        } else {
+            suspects.insert(member.id)
+        }
         livingCount +=
             (member.state.isProbed ? 1 : 0) - (former?.state.isProbed == true ? 1 : 0)
         aliveCount += (member.state == .alive ? 1 : 0) - (former?.state == .alive ? 1 : 0)

@@ -8,7 +8,8 @@ import Model
 /// Source: SWIM, section 4.1.
 struct RumourQueue: Sendable {
     private struct Waiting: Sendable {
-        var rumour: Rumour
+        /// One rumour, or the accusations that confirm a suspicion.
+        var rumours: [Rumour]
         var sizeBytes: Int
         var tellings = 0
         var sequence: UInt64
@@ -36,13 +37,19 @@ struct RumourQueue: Sendable {
     /// Adds a rumour; it takes the place of an older one of its topic.
     ///
     /// At the bound, the rumour told most often makes room, the oldest of these first.
-    mutating func insert(_ rumour: Rumour) {
-        let topic = rumour.topic
+    mutating func insert(_ rumour: Rumour) { insert(together: [rumour]) }
+
+    /// Adds rumours of one topic that are told together or not at all.
+    mutating func insert(together rumours: [Rumour]) {
+        guard let topic = rumours.first?.topic else { return }
         remove(topic)
+        // A member's newer statement refutes the accusations that wait here.
+        if case .state(let node) = topic { remove(.suspicion(node)) }
         if waiting.count >= GossipConfiguration.rumoursMax { dropMostTold() }
         lastSequence += 1
         waiting[topic] = Waiting(
-            rumour: rumour, sizeBytes: rumour.encoded.count, sequence: lastSequence)
+            rumours: rumours, sizeBytes: rumours.reduce(0) { $0 + $1.encoded.count },
+            sequence: lastSequence)
         untoldCount += 1
         append(Place(topic: topic, sequence: lastSequence), line: 0)
     }
@@ -67,18 +74,18 @@ struct RumourQueue: Sendable {
                     passedOver.append(place)
                     continue
                 }
-                if let admission {
+                if let admission, let topic = admission.rumours.first?.topic {
                     left -= admission.sizeBytes
-                    taken.append(admission.rumour)
+                    taken += admission.rumours
                     lastSequence += 1
-                    waiting[admission.rumour.topic]?.sequence = lastSequence
-                    let place = Place(topic: admission.rumour.topic, sequence: lastSequence)
+                    waiting[topic]?.sequence = lastSequence
+                    let place = Place(topic: topic, sequence: lastSequence)
                     if told(place.topic, tellingsMax: tellingsMax) {
                         moved.append((place, admission.tellings + 1))
                     }
                 }
                 left -= entry.sizeBytes
-                taken.append(entry.rumour)
+                taken += entry.rumours
                 if told(place.topic, tellingsMax: tellingsMax) { moved.append((place, line + 1)) }
             }
             lines[line].replaceSubrange(..<index, with: passedOver)
@@ -97,10 +104,14 @@ struct RumourQueue: Sendable {
     }
 
     /// Counts a telling; returns whether the rumour is to be told again.
+    ///
+    /// Accusations are told twice as often. Fingerprints do not show who has missed them, and after a
+    /// partition many tellings go to members that are out of reach.
     private mutating func told(_ topic: Rumour.Topic, tellingsMax: Int) -> Bool {
         guard let tellings = waiting[topic]?.tellings else { return false }
         if tellings == 0 { untoldCount -= 1 }
-        if tellings + 1 >= tellingsMax {
+        let factor = if case .suspicion = topic { 2 } else { 1 }
+        if tellings + 1 >= factor * tellingsMax {
             waiting[topic] = nil
             return false
         }
@@ -110,7 +121,9 @@ struct RumourQueue: Sendable {
 
     /// Forgets rumours that others tell.
     mutating func drop(_ rumours: [Rumour]) {
-        for rumour in rumours where waiting[rumour.topic]?.rumour == rumour { remove(rumour.topic) }
+        for rumour in rumours where waiting[rumour.topic]?.rumours == [rumour] {
+            remove(rumour.topic)
+        }
     }
 
     private mutating func remove(_ topic: Rumour.Topic) {

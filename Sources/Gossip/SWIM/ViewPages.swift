@@ -2,7 +2,8 @@ import Model
 
 /// Turns this node's view, or a part of it, into rumours that fit stream frames.
 enum ViewPages {
-    /// The whole view: every admission, key-ring change and alive message, and the current accusations.
+    /// The whole view: every admission, key-ring change and alive message, and an accusation of each
+    /// dead member.
     ///
     /// No page depends on a later one. Members that have left come last, each with all its statements on
     /// one page (`Docs/Internals/Decisions/0038`).
@@ -17,7 +18,8 @@ enum ViewPages {
         let departed = departed(among: admitted, table: table)
         func statements(about node: NodeID) -> [Rumour] {
             guard let member = table[node], identity.sharesStatements(of: node) else { return [] }
-            return ownStatements(of: member) + (member.accusation.map { [.suspect($0)] } ?? [])
+            let evidence = member.evidenceOfDeath(for: table.owner)
+            return ownStatements(of: member) + (evidence.map { [.suspect($0)] } ?? [])
         }
         var view = first.map { [Rumour.admission($0)] }
         view += (identity.ring?.amendments ?? []).map { [.amendment($0)] }

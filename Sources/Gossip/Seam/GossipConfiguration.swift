@@ -50,9 +50,10 @@ package struct GossipConfiguration: Hashable, Sendable {
     package var suspicionFactor = 3.15
     /// Without confirmation it lasts this many times longer; β of Lifeguard §IV.B, 1…10.
     package var suspicionStretch = 6.0
-    /// How many independent confirmations bring it down to the shortest time; K of Lifeguard
-    /// §IV.B.
-    package var confirmationsNeeded = 2
+    /// How many direct pings an unanswered probe sends, evenly spaced; 1…10.
+    ///
+    /// At 30 % loss, six make one probe in 200 fail instead of one in six.
+    package var pingsPerProbe = 6
     /// A rumour is sent this many times, times log₁₀ of the cluster's size, rounded up (λ of SWIM
     /// §4.1).
     package var retransmitFactor = 4.0

@@ -33,4 +33,6 @@ package enum GossipMutation: String, MutationSwitch {
     case believesAnyAmendment
     /// Who was shut out is still heard.
     case hearsEvicted
+    /// Each copy of an accusation counts as a confirmation: one stolen key makes a quorum.
+    case countsRepeatedAccuser
 }

@@ -22,6 +22,15 @@ package enum GossipInspection {
     /// Of simulated nodes; other ones' datagrams are veiled.
     package static func kind(of bytes: [UInt8]) -> UInt8? { Envelope.payload(of: bytes)?.first }
 
+    /// The number in a simulated node's ping datagram; `nil` for any other packet.
+    package static func probeNumber(of bytes: [UInt8]) -> UInt64? {
+        guard let payload = Envelope.payload(of: bytes), payload.first == pingKind,
+            case .ping(let number, _, _, _)? = try? GossipMessage(
+                decoding: payload.dropLast(DatagramCipher.overheadSizeBytes))
+        else { return nil }
+        return number
+    }
+
     /// The kind of a probe, and of what a newcomer's first packets are answered with.
     package static let (pingKind, challengeKind) = (
         GossipMessage.Kind.ping.rawValue, GossipMessage.Kind.challenge.rawValue

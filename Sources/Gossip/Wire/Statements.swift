@@ -50,7 +50,7 @@ struct LeaveStatement: Hashable, Sendable {
     }
 }
 
-/// "It did not answer me": signed by its accuser, and no more than a reason to look.
+/// "It did not answer me": signed by its accuser; alone it is only a reason to probe.
 struct SuspectStatement: Hashable, Sendable {
     var subject: NodeID
     var incarnation: UInt64
@@ -80,7 +80,7 @@ enum Rumour: Hashable, Sendable {
     enum Topic: Hashable, Comparable {
         case admission(NodeID)
         case state(NodeID)
-        case suspicion(NodeID, by: NodeID)
+        case suspicion(NodeID)
         case amendment(FencingToken)
     }
 
@@ -93,7 +93,7 @@ enum Rumour: Hashable, Sendable {
         switch self {
         case .alive(let alive): .state(alive.subject)
         case .leave(let leave): .state(leave.subject)
-        case .suspect(let suspect): .suspicion(suspect.subject, by: suspect.accuser)
+        case .suspect(let suspect): .suspicion(suspect.subject)
         case .admission(let admission): .admission(admission.nodeKey.id)
         case .amendment(let certificate): .amendment(certificate.amendment.mark)
         }

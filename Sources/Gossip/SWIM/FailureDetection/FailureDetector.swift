@@ -10,42 +10,59 @@ struct FailureDetector: Sendable {
     enum Action {
         /// Send the ping of this probe.
         case ping(Probe, via: Channel)
+        /// Send the ping again by datagram, without gossip.
+        case repeatPing(Probe)
         /// Ask a helper to ping the probe's target.
         case askForHelp(Probe, helper: NodeID)
-        /// Gossip an accusation.
-        case spread(SuspectStatement)
-        /// Exchange views with a member that was dead: both sides have missed updates.
-        case exchangeViews(NodeID)
+        /// Send an accusation to one member: a witness, another accuser, or the suspect.
+        case accuse(SuspectStatement, to: NodeID)
+        /// Gossip a quorum of accusations.
+        case spread([SuspectStatement])
     }
+
+    /// How many more dead members are tried when one has answered.
+    private static let reconnectionFanout = 2
+    /// For how many probe intervals after a failed probe a challenge counts as its reply.
+    private static let lateIntervalsMax = 60
 
     /// The probes in flight, and the suspects that wait for one.
     private(set) var probes = Probes()
     /// The members left in this round; the last one is next.
     private var round: [NodeID] = []
     private var health: LocalHealth
+    private var congestion = Congestion()
     /// For how long this process was stalled since it last handled a deadline.
     private var stall: Duration = .zero
     private var nextRoundProbe: Instant
-    /// From when waiting suspects are probed.
-    private var nextSuspectProbe: Instant
     private var nextReconnection: Instant
 
     init(context: NodeContext) {
         health = LocalHealth(scoreMax: context.configuration.healthMax)
         nextRoundProbe = context.now + context.configuration.probeInterval
-        nextSuspectProbe = context.now
         nextReconnection = context.now + context.configuration.reconnectInterval
     }
 
     // MARK: Queries
 
     /// When a probe, a suspicion or a reconnection is next due.
-    func nextDeadline(table: MemberTable) -> Instant? {
+    func nextDeadline(table: MemberTable, context: NodeContext) -> Instant? {
         var next: Instant? = min(nextRoundProbe, nextReconnection)
-        if !probes.waiting.isEmpty, probes.hasRoom { next.bringForward(to: nextSuspectProbe) }
+        if !probes.waiting.isEmpty, hasRoomForSuspect { next.bringForward(to: context.now) }
         next.bringForward(to: probes.nextDue)
-        next.bringForward(to: SuspicionRules.nextExpiry(in: table))
+        next.bringForward(
+            to: SuspicionRules.nextDeadline(in: table, patience: patience, context: context))
         return next
+    }
+
+    /// Whether replies come too late, so that this node sends as little as it can.
+    func isCongested(at now: Instant) -> Bool { congestion.isPresent(at: now) }
+
+    /// The least time between two rounds of gossip: none while this node is healthy.
+    ///
+    /// Under overload false suspicions and their refutations fill every node's queue of rumours.
+    func gossipPause(context: NodeContext) -> Duration {
+        let score = isCongested(at: context.now) ? health.scoreMax : health.score
+        return context.configuration.rumourInterval * (score * score) / 2
     }
 
     /// Whether `probeNext` is due.
@@ -86,8 +103,7 @@ struct FailureDetector: Sendable {
                 member.state = .left
             } else {
                 member.leave = nil
-                member.suspicion = SuspicionRules.suspicion(
-                    by: context.id, among: stayingCount, context: context)
+                member.suspicion = SuspicionRules.suspicion(among: stayingCount, context: context)
                 probes.enqueue(member.id)
             }
             let previous = table.state(of: member.id)
@@ -106,7 +122,6 @@ struct FailureDetector: Sendable {
     /// Moves overdue work to `now`, after a wait that was no stall.
     mutating func resume(at now: Instant) {
         nextRoundProbe = max(nextRoundProbe, now)
-        nextSuspectProbe = now
         nextReconnection = max(nextReconnection, now)
     }
 
@@ -137,14 +152,11 @@ struct FailureDetector: Sendable {
         return nil
     }
 
-    /// Probes as many waiting suspects as there is room for, if that is due.
+    /// Probes as many waiting suspects as there is room for.
     mutating func probeSuspects(table: MemberTable, context: inout NodeContext) -> [Action] {
-        guard nextSuspectProbe <= context.now else { return [] }
         var actions: [Action] = []
-        while probes.hasRoom, let next = probes.dequeue() {
-            guard let member = table[next], member.state.isProbed, !probes.isProbing(next),
-                member.state == .suspect || !member.doubters.isEmpty
-            else { continue }
+        while hasRoomForSuspect, let next = probes.dequeue() {
+            guard table.suspects.contains(next), !probes.isProbing(next) else { continue }
             actions.append(.ping(begin(next, .suspicion, context: &context), via: .datagram))
         }
         return actions
@@ -171,6 +183,7 @@ struct FailureDetector: Sendable {
     ) -> (probe: Probe, channel: Channel)? {
         let (now, interval) = (context.now, context.configuration.reconnectInterval)
         nextReconnection = now + interval * (0.75 + context.random.fraction() / 2)
+        guard !congestion.isPresent(at: now) else { return nil }
         var dead = table.dead.filter { !probes.isProbing($0) }
         if context.mutation.isOn(.stopsReconnecting) {
             dead = dead.filter { now - (table[$0]?.stateSince ?? now) < .seconds(86_400) }
@@ -190,38 +203,53 @@ struct FailureDetector: Sendable {
     ) -> [Action] {
         guard probe.reason != .reconnection else {
             probes.end(probe.number)
+            // The member may have come back and been accused meanwhile.
+            if table.suspects.contains(probe.target) { probes.enqueue(probe.target) }
             return []
         }
+        let isCongested = congestion.isPresent(at: context.now)
         if !probe.hasAskedForHelp, probe.helpAt <= context.now {
-            let helpers = drawHelpers(
-                probe.target, table: table, sessions: sessions, context: &context)
+            let helpers =
+                isCongested
+                ? []
+                : drawHelpers(probe.target, table: table, sessions: sessions, context: &context)
             probes.askedForHelp(probe.number, helpers: helpers)
+            guard !isCongested else { return [] }
             // By stream, too, in case only datagrams are lost.
             return helpers.map { .askForHelp(probe, helper: $0) } + [.ping(probe, via: .stream)]
         }
         guard probe.endsAt <= context.now else {
-            // An unhealthy node waits long for acks. A ping sent while its link was down is lost, and
-            // it should not take the whole wait to notice that the link is back.
-            probes.repeated(probe.number, next: context.now + context.configuration.probeInterval)
-            return [.ping(probe, via: .datagram)]
+            probes.repeated(probe.number, next: context.now + repeatInterval(context))
+            return isCongested ? [] : [.repeatPing(probe)]
         }
         guard let failed = probes.end(probe.number) else { return [] }
         health.probeFailed(nacksExpected: failed.nacksExpected, nacks: failed.nacks)
+        if table.state(of: failed.target) != .dead { congestion.probeFailed(failed) }
+        guard !isCongested else {
+            // The ack may still come, so this failure proves nothing.
+            if table.suspects.contains(failed.target) { probes.enqueue(failed.target) }
+            return []
+        }
         let actions = suspect(
-            failed.target, table: &table, identity: identity, context: context, emit: emit)
+            failed.target, reachable: failed.helpers.isEmpty ? nil : failed.reachableHelpers,
+            table: &table, identity: identity, context: context, emit: emit)
         return actions + probeSuspects(table: table, context: &context)
     }
 
-    /// Suspects a member that has failed a probe, and probes it again: the failure may have been chance.
+    /// Suspects a member that has failed a probe, and probes it again until a quorum is accepted.
     mutating func suspect(
-        _ node: NodeID, table: inout MemberTable, identity: Identity, context: NodeContext,
-        emit: (GossipEffect) -> Void
+        _ node: NodeID, reachable: [NodeID]?, table: inout MemberTable, identity: Identity,
+        context: NodeContext, emit: (GossipEffect) -> Void
     ) -> [Action] {
         guard let member = table[node], member.state.isProbed else { return [] }
-        let accusation = SuspicionRules.probeFailed(
-            member, table: &table, identity: identity, context: context, emit: emit)
+        let receivers = SuspicionRules.probeFailed(
+            member, reachable: reachable, table: &table, identity: identity, context: context,
+            emit: emit)
+        guard let accusations = table[node]?.accusations, !accusations.isConfirmed,
+            let own = accusations[context.id]
+        else { return [] }
         probes.enqueue(node)
-        return accusation.map { [.spread($0)] } ?? []
+        return receivers.map { .accuse(own, to: $0) }
     }
 
     /// Ends a probe with an ack that its target has signed, by whichever route it came.
@@ -230,31 +258,88 @@ struct FailureDetector: Sendable {
         emit: (GossipEffect) -> Void
     ) -> [Action] {
         guard awaitsAck(number, from: node), let probe = probes.end(number) else { return [] }
-        if probe.reason != .reconnection { health.improve() }
-        guard SuspicionRules.probeAnswered(by: node, table: &table, context: context, emit: emit)
-        else { return probeSuspects(table: table, context: &context) }
-        addToRound(node, previous: .dead, table: table, context: &context)
-        return [.exchangeViews(node)] + probeSuspects(table: table, context: &context)
+        let previous = table.state(of: node)
+        SuspicionRules.probeAnswered(by: node, table: &table, context: context, emit: emit)
+        addToRound(node, previous: previous, table: table, context: &context)
+        guard probe.reason == .reconnection else {
+            health.improve()
+            return probeSuspects(table: table, context: &context)
+        }
+        // A partition may have healed. The search grows while dead members answer, and ends when they don't.
+        let dead = table.dead.filter { !probes.isProbing($0) }.shuffled(using: &context.random)
+        let room = min(FailureDetector.reconnectionFanout, 2 * Probes.activeMax - probes.count)
+        return dead.prefix(max(room, 0)).map {
+            .ping(begin($0, .reconnection, context: &context), via: .datagram)
+        }
+    }
+
+    /// Looks at any authentic packet for a reply to a probe that has failed already.
+    ///
+    /// A member that has never heard from this node replies with a challenge instead of an ack.
+    mutating func noteLateReply(
+        _ packet: AuthenticPacket, table: inout MemberTable, context: NodeContext,
+        emit: (GossipEffect) -> Void
+    ) {
+        let (node, now, interval) = (
+            packet.sender, context.now, context.configuration.probeInterval
+        )
+        switch packet.message {
+        case .ack(let number, _, _, _):
+            guard congestion.takeFailedProbe(where: { $0.target == node && $0.number == number })
+            else { return }
+            // It ends a suspicion that only a few nodes hold.
+            if table[node]?.suspicion?.isAccepted == false, table.boot(of: node) == packet.boot {
+                SuspicionRules.probeAnswered(by: node, table: &table, context: context, emit: emit)
+            }
+        case .challenge(_, context.boot):
+            let oldest = now - interval * FailureDetector.lateIntervalsMax
+            guard !probes.isProbing(node), table.boot(of: node) == packet.boot,
+                congestion.takeFailedProbe(where: { $0.target == node && $0.endsAt > oldest })
+            else { return }
+        default: return
+        }
+        // Loss delays a stream, too.
+        guard packet.channel == .datagram else { return }
+        congestion.noteLateReply(from: node, span: interval * (2 * health.stretch), at: now)
     }
 
     /// Counts a helper's report that it has had no ack either.
     mutating func nacked(_ number: UInt64, by helper: NodeID) { probes.nacked(number, by: helper) }
 
-    /// Applies an accusation of another member, and schedules a probe if it is new.
+    /// Applies an accusation of another member; `nil` when it is forged.
     mutating func accused(
-        _ accusation: SuspectStatement, table: inout MemberTable, identity: Identity,
-        context: inout NodeContext, emit: (GossipEffect) -> Void
-    ) -> SuspicionRules.Verdict {
+        _ accusation: SuspectStatement, origin: SuspicionRules.Origin, table: inout MemberTable,
+        identity: Identity, context: NodeContext, emit: (GossipEffect) -> Void
+    ) -> [Action]? {
         let verdict = SuspicionRules.accused(
-            accusation, table: &table, identity: identity, context: context, emit: emit)
-        guard verdict == .doubted || verdict == .suspected else { return verdict }
-        if probes.waiting.isEmpty {
-            // A random delay, so that not all nodes probe the suspect at the same moment.
-            let delayMax = context.configuration.probeInterval / 2
-            nextSuspectProbe = context.now + context.random.duration(upTo: delayMax)
+            accusation, origin: origin, table: &table, identity: identity, context: context,
+            emit: emit)
+        switch verdict {
+        case .forged: return nil
+        case .ignored: return []
+        case .noted:
+            probes.enqueue(accusation.subject)
+            return []
+        case .accepted(let quorum):
+            probes.cancel(accusation.subject)
+            return [.spread(quorum)]
         }
-        probes.enqueue(accusation.subject)
-        return verdict
+    }
+
+    /// Accepts the quorums that are due, and declares the members dead whose suspicion has expired.
+    mutating func advanceSuspicions(
+        table: inout MemberTable, context: NodeContext, emit: (GossipEffect) -> Void
+    ) -> [Action] {
+        let quorums = SuspicionRules.acceptDue(
+            in: &table, patience: patience, context: context, emit: emit)
+        let deadCount = table.dead.count
+        SuspicionRules.expire(in: &table, patience: patience, context: context, emit: emit)
+        if table.dead.count > deadCount { congestion.forgetDead(in: table) }
+        return quorums.flatMap { quorum -> [Action] in
+            probes.cancel(quorum[0].subject)
+            // The suspect should not have to wait for gossip.
+            return [.accuse(quorum[0], to: quorum[0].subject), .spread(quorum)]
+        }
     }
 
     // MARK: Local health
@@ -291,6 +376,15 @@ struct FailureDetector: Sendable {
 
     // MARK: Helpers
 
+    /// Whether one more suspect is probed; an unhealthy node probes fewer at once.
+    private var hasRoomForSuspect: Bool {
+        probes.outOfTurnCount < max(1, Probes.activeMax / (1 + health.score))
+    }
+
+    private var patience: SuspicionRules.Patience {
+        SuspicionRules.Patience(healthScore: health.score, congestionEnd: congestion.end)
+    }
+
     private mutating func begin(
         _ target: NodeID, _ reason: Probe.Reason, context: inout NodeContext
     ) -> Probe {
@@ -300,9 +394,20 @@ struct FailureDetector: Sendable {
             target: target, number: context.random.next(), reason: reason,
             helpAt: now + configuration.probeTimeout * stretch,
             endsAt: now + configuration.probeInterval * stretch,
-            repeatsAt: now + configuration.probeInterval)
+            repeatsAt: now + repeatInterval(context))
         probes.begin(probe)
         return probe
+    }
+
+    /// The time between two pings of one probe.
+    ///
+    /// Under loss a repeated ping is the cheapest way to an ack: it takes two packets, a helper four and a
+    /// stream a handshake. An unhealthy node waits long for acks, but still pings once per probe interval,
+    /// so that it notices soon when its link is back.
+    private func repeatInterval(_ context: NodeContext) -> Duration {
+        // A little more than an even share, so that no ping is due just as the probe ends.
+        let share = 1.02 / Double(context.configuration.pingsPerProbe)
+        return context.configuration.probeInterval * min(share * health.stretch, 1)
     }
 
     /// Draws helpers from the members heard from last.

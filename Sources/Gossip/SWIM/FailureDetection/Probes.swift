@@ -24,16 +24,19 @@ struct Probe: Hashable, Sendable {
     let helpAt: Instant
     /// When it has failed.
     let endsAt: Instant
-    /// When its question is said again, if the answer is awaited for that long.
+    /// When the ping is sent again.
     var repeatsAt: Instant = .distantFuture
     var hasAskedForHelp = false
-    /// Helpers that were asked.
-    var nacksExpected = 0
+    /// The helpers that were asked.
+    var helpers: [NodeID] = []
     /// Helpers that have not said yet that they had no answer either.
     var silentHelpers: [NodeID] = []
 
     var isOutOfTurn: Bool { reason == .suspicion || reason == .streamEnd }
+    var nacksExpected: Int { helpers.count }
     var nacks: Int { nacksExpected - silentHelpers.count }
+    /// The helpers that have sent a nack, and so are in reach.
+    var reachableHelpers: [NodeID] { helpers.filter { !silentHelpers.contains($0) } }
 
     /// When it next wants attention.
     var due: Instant {
@@ -57,10 +60,12 @@ struct Probes: Sendable {
     /// How many members wait at most; more than a cluster has.
     static let waitingMax = KeyRing.membersMax
 
-    private var counted = 0
+    private(set) var outOfTurnCount = 0
 
-    var hasRoom: Bool { counted < Probes.activeMax }
+    var hasRoom: Bool { outOfTurnCount < Probes.activeMax }
     var isEmpty: Bool { active.isEmpty }
+    /// How many probes of any kind are under way.
+    var count: Int { active.count }
 
     subscript(number: UInt64) -> Probe? { active[number] }
 
@@ -71,13 +76,13 @@ struct Probes: Sendable {
         precondition(!targets.contains(probe.target), "a member is probed once at a time")
         active[probe.number] = probe
         targets.insert(probe.target)
-        if probe.isOutOfTurn { counted += 1 }
+        if probe.isOutOfTurn { outOfTurnCount += 1 }
     }
 
     /// Notes that helpers were asked.
     mutating func askedForHelp(_ number: UInt64, helpers: [NodeID]) {
         active[number]?.hasAskedForHelp = true
-        active[number]?.nacksExpected = helpers.count
+        active[number]?.helpers = helpers
         active[number]?.silentHelpers = helpers
     }
 
@@ -96,7 +101,7 @@ struct Probes: Sendable {
     mutating func end(_ number: UInt64) -> Probe? {
         guard let probe = active.removeValue(forKey: number) else { return nil }
         targets.remove(probe.target)
-        if probe.isOutOfTurn { counted -= 1 }
+        if probe.isOutOfTurn { outOfTurnCount -= 1 }
         return probe
     }
 
@@ -104,7 +109,7 @@ struct Probes: Sendable {
     mutating func abandon() {
         active = [:]
         targets = []
-        counted = 0
+        outOfTurnCount = 0
     }
 
     /// Lets a member wait for a probe out of turn, unless it waits or is probed already.
@@ -114,6 +119,9 @@ struct Probes: Sendable {
         else { return }
         waiting.append(target)
     }
+
+    /// Ends a member's wait for a probe.
+    mutating func cancel(_ target: NodeID) { waiting.removeAll { $0 == target } }
 
     /// The member that has waited longest.
     mutating func dequeue() -> NodeID? {

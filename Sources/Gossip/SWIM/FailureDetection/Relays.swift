@@ -109,18 +109,15 @@ extension Relays {
 
     /// The nacks that are due; they show their origins that this node is reachable.
     ///
-    /// If the target is dead here, its accusation follows. Gossip misses a member now and then, and one that
-    /// lacks a confirmation would wait three times as long as the others.
+    /// If the target is dead here, its accusations follow. Gossip misses a member now and then, and one that
+    /// lacks them would wait up to six times as long as the others.
     mutating func timeOut(table: MemberTable, at now: Instant) -> [Outgoing] {
         var messages: [Outgoing] = []
         for relay in expire(at: now) {
             messages.append(.toMember(.nack(number: relay.number), relay.origin, via: .datagram))
-            if table.state(of: relay.target) == .dead,
-                let accusation = table[relay.target]?.accusation
-            {
-                messages.append(
-                    .toMember(.rumours([.suspect(accusation)]), relay.origin, via: .datagram))
-            }
+            guard let target = table[relay.target], target.state == .dead else { continue }
+            let rumours = target.accusations.statements.map(Rumour.suspect)
+            messages.append(.toMember(.rumours(rumours), relay.origin, via: .datagram))
         }
         return messages
     }

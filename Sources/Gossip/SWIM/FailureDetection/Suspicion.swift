@@ -1,53 +1,32 @@
 import Model
 
-/// How long one member stays suspected before it is declared dead.
+/// The timer of one accused member, and what this node has done about it.
 ///
-/// Each independent confirmation shortens the wait, from `longest` towards `shortest`. Its end
-/// alone kills nobody: a probe of this node itself must have failed, too (`isProbed`).
+/// Each further accuser shortens the wait, from `longest` towards `shortest`. Its end alone kills nobody:
+/// this node's own probe must have failed, or the suspicion must be confirmed.
 ///
 /// Source: Lifeguard, section IV.B, "Local Health Aware Suspicion".
 struct Suspicion: Hashable, Sendable {
-    let started: Instant
+    var started: Instant
     let shortest: Duration
     let longest: Duration
     /// How many confirmations bring the wait down to `shortest`.
     let confirmationsNeeded: Int
-    /// Whose probes have failed; at most one more than `confirmationsNeeded` are kept.
-    private(set) var witnesses: Set<NodeID>
-    /// Whether a probe of this node itself has failed since the suspicion began.
+    /// Whether a probe of this node has failed since the suspicion began.
     var isProbed = false
+    /// How many of those failures this node has reported to others.
+    var reportCount = 0
+    /// Whether this node has accepted a quorum of accusations, and passed them on.
+    var isAccepted = false
+    /// Whether some member already lists the suspect as dead, so that it must refute.
+    var needsRefutation = false
     /// Moves the deadline when this node itself stood still.
     var standstill: Duration = .zero
 
-    init(
-        at now: Instant, witness: NodeID, shortest: Duration, longest: Duration,
-        confirmationsNeeded: Int
-    ) {
-        started = now
-        self.shortest = shortest
-        self.longest = longest
-        self.confirmationsNeeded = confirmationsNeeded
-        witnesses = [witness]
-    }
-
-    /// Whether one more accuser would shorten the wait; asked before its signature is verified.
-    func isNews(_ witness: NodeID) -> Bool {
-        witnesses.count <= confirmationsNeeded && !witnesses.contains(witness)
-    }
-
-    /// Counts one more accuser; returns whether it is news that shortens the wait.
-    mutating func confirm(by witness: NodeID) -> Bool {
-        guard isNews(witness) else { return false }
-        witnesses.insert(witness)
-        return true
-    }
-
-    /// When the wait ends.
-    var deadline: Instant {
-        let confirmations = witnesses.count - 1
-        guard confirmationsNeeded > 0, confirmations < confirmationsNeeded else {
-            return started + shortest + standstill
-        }
+    /// When the wait ends; the first accuser is no confirmation.
+    func deadline(accusers: Int) -> Instant {
+        let confirmations = max(accusers - 1, 0)
+        guard confirmations < confirmationsNeeded else { return started + shortest + standstill }
         let share =
             Logarithm.natural(confirmations + 1) / Logarithm.natural(confirmationsNeeded + 1)
         let wait = longest - (longest - shortest) * share

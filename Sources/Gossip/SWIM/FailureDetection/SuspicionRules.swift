@@ -2,157 +2,201 @@ import Model
 
 /// How a member moves between alive, suspect and dead.
 ///
-/// No other member's claim kills. An accusation starts this node's own timer and its own probe, and the
-/// member is dead here when the timer has expired and that probe has failed. The state that these rules
-/// change is in each `Member`; `FailureDetector` schedules the probes.
+/// 1. A node whose probe fails sends its signed accusation to a few `Witnesses`, and to nobody else.
+/// 2. Whoever gets an unconfirmed accusation probes the suspect. An ack ends the matter. After a failure it
+///    returns its own accusation.
+/// 3. Three accusations are gossiped together. Their receivers start the timer and do not probe, and the
+///    suspect must refute.
 ///
-/// Source: SWIM §4.2; Lifeguard §IV.B and §IV.C.
+/// So no single member's claim kills, and a false suspicion costs the same in a cluster of any size. The
+/// state that these rules change is in each `Member`; `FailureDetector` schedules the probes.
+///
+/// Source: SWIM §4.2; Lifeguard §IV.B and §IV.C; `Docs/Internals/Decisions/0059`.
 enum SuspicionRules {
+    /// How an accusation has arrived.
+    enum Origin {
+        /// Alone: a request to a witness, its reply, a reminder, or gossip of an older version.
+        case single
+        /// With enough others about the same member to confirm the suspicion.
+        case quorum
+        /// In another member's whole view.
+        case view
+    }
+
     /// What another member's accusation led to.
     enum Verdict {
         /// It is old, a repeat, or from an unknown accuser.
         case ignored
         case forged
-        /// The member has answered a probe at this incarnation: probe it again, but do not suspect it.
-        case doubted
-        /// It has started or shortened a suspicion: probe the member, and gossip the accusation.
-        case suspected
+        /// It is a reason to probe the member.
+        case noted
+        /// It has completed a quorum that others have accepted: gossip these.
+        case accepted([SuspectStatement])
+    }
+
+    /// Why this node waits longer than a timer says.
+    struct Patience {
+        var healthScore: Int
+        /// Until then nobody is declared dead: acks and refutations wait in queues.
+        var congestionEnd: Instant
     }
 
     /// How many reminders one probe carries at most; they fit a datagram beside any piggyback payload.
     static let remindersMax = 8
 
     /// A suspicion that starts at this moment; `count` includes this node and the suspect.
-    static func suspicion(by witness: NodeID, among count: Int, context: NodeContext) -> Suspicion {
+    static func suspicion(among count: Int, context: NodeContext) -> Suspicion {
         let configuration = context.configuration
         let shortest =
             configuration.probeInterval * (configuration.suspicionFactor * Logarithm.scale(count))
         return Suspicion(
-            at: context.now, witness: witness, shortest: shortest,
+            started: context.now, shortest: shortest,
             longest: shortest * configuration.suspicionStretch,
-            confirmationsNeeded: max(0, min(configuration.confirmationsNeeded, count - 2)))
+            confirmationsNeeded: max(0, min(Accusations.quorum - 1, count - 2)))
     }
 
     // MARK: Probes and accusations
 
-    /// Suspects a member that has failed this node's probe; returns the accusation if it is new to others.
+    /// Suspects a member that has failed this node's probe; returns who gets this node's accusation.
+    ///
+    /// - Parameter reachable: The helpers that have answered during the probe; `nil` if there was none to ask.
     static func probeFailed(
-        _ member: Member, table: inout MemberTable, identity: Identity, context: NodeContext,
-        emit: (GossipEffect) -> Void
-    ) -> SuspectStatement? {
-        guard let cluster = identity.cluster else { return nil }
+        _ member: Member, reachable: [NodeID]?, table: inout MemberTable, identity: Identity,
+        context: NodeContext, emit: (GossipEffect) -> Void
+    ) -> [NodeID] {
+        guard let cluster = identity.cluster else { return [] }
         var member = member
-        let id = context.id
-        if member.accusation?.accuser != id || member.accusation?.incarnation != member.incarnation
-        {
-            member.accusation = SuspectStatement(
-                subject: member.id, incarnation: member.incarnation, accuser: id
-            ).signed(by: identity.key, in: cluster)
+        let accusers = member.accusations.statements.map(\.accuser).filter { $0 != context.id }
+        if member.accusations.isNews(context.id) {
+            let accusation = SuspectStatement(
+                subject: member.id, incarnation: member.incarnation, accuser: context.id)
+            member.accusations.add(accusation.signed(by: identity.key, in: cluster))
         }
-        if var suspicion = member.suspicion {
-            // A suspicion restored from disk names this node already, but was never gossiped.
-            let isNew =
-                !suspicion.isProbed
-                && (suspicion.witnesses.contains(id) || suspicion.confirm(by: id))
-            suspicion.isProbed = true
-            member.suspicion = suspicion
-            table.place(member)
-            return isNew ? member.accusation : nil
-        }
-        var suspicion = suspicion(by: id, among: table.livingCount, context: context)
+        var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
         suspicion.isProbed = true
-        for doubter in member.doubters { _ = suspicion.confirm(by: doubter) }
-        member.doubters = []
+        // When no helper has answered either, the fault is probably here, and nobody is troubled with it.
+        let isCredible = reachable?.isEmpty != true
+        if isCredible { suspicion.reportCount += 1 }
         member.suspicion = suspicion
-        table.move(member, to: .suspect, at: context.now, emit: emit)
-        return member.accusation
+        markSuspect(member, in: &table, at: context.now, emit: emit)
+        guard isCredible, !member.accusations.isConfirmed else { return [] }
+        // A witness only replies at first. After the second probe the witnesses' replies are still due.
+        let count = suspicion.reportCount
+        guard count > 2 || count == 1 && accusers.isEmpty else { return accusers }
+        let witnesses = Witnesses.choose(
+            for: member.id, attempt: max(count - 2, 0), reachable: reachable ?? [], table: table)
+        return accusers + witnesses.filter { !accusers.contains($0) }
     }
 
-    /// Clears a member that has answered this node's probe; returns whether it was dead.
+    /// Clears a member that has answered this node's probe.
     static func probeAnswered(
         by node: NodeID, table: inout MemberTable, context: NodeContext,
         emit: (GossipEffect) -> Void
-    ) -> Bool {
-        guard var member = table[node] else { return false }
+    ) {
+        guard var member = table[node] else { return }
         switch member.state {
-        case .left, .evicted: return false
-        case .dead where context.mutation.isOn(.leavesDeadForGood): return false
+        case .left, .evicted: return
+        case .dead where context.mutation.isOn(.leavesDeadForGood): return
         case .alive:
-            guard !member.doubters.isEmpty else { return false }
-            member.doubters = []
-            table.place(member)
-            return false
+            guard member.suspicion != nil else { return }
+            member.clearSuspicion()
+            table.annotate(node) { $0 = member }
         case .suspect, .dead:
-            let wasDead = member.state == .dead
-            if wasDead || member.suspicion?.witnesses.contains(where: { $0 != context.id }) == true
-            {
-                member.clearedIncarnation = member.incarnation
-            }
-            member.suspicion = nil
-            member.accusation = nil
+            member.clearSuspicion()
             table.move(member, to: .alive, at: context.now, emit: emit)
-            return wasDead
         }
     }
 
     /// Applies an accusation of another member.
     static func accused(
-        _ accusation: SuspectStatement, table: inout MemberTable, identity: Identity,
-        context: NodeContext, emit: (GossipEffect) -> Void
+        _ accusation: SuspectStatement, origin: Origin, table: inout MemberTable,
+        identity: Identity, context: NodeContext, emit: (GossipEffect) -> Void
     ) -> Verdict {
-        let accuser = accusation.accuser
-        guard var member = table[accusation.subject], accuser != context.id,
-            accuser != accusation.subject, accusation.incarnation == member.incarnation,
-            isNew(accuser, for: member)
+        let (accuser, now) = (accusation.accuser, context.now)
+        guard var member = table[accusation.subject], member.state.isProbed,
+            accusation.incarnation == member.incarnation, member.suspicion?.isAccepted != true
         else { return .ignored }
-        guard identity.verifies(accusation) else {
-            return identity.key(of: accuser) == nil ? .ignored : .forged
+        let isRepeatCounted =
+            context.mutation.isOn(.countsRepeatedAccuser) && !member.accusations.isConfirmed
+        // This node's own accusation counts only until the member has answered it.
+        let isNews =
+            accuser != context.id && accuser != member.id
+            && (member.accusations.isNews(accuser) || isRepeatCounted)
+        if isNews {
+            guard identity.verifies(accusation) else {
+                return identity.key(of: accuser) == nil ? .ignored : .forged
+            }
+            member.accusations.add(accusation)
+        } else if member.suspicion == nil || origin == .single {
+            return .ignored
         }
-        if member.state == .suspect {
-            _ = member.suspicion?.confirm(by: accuser)
-            table.place(member)
-        } else if member.clearedIncarnation == member.incarnation {
-            member.doubters.append(accuser)
-            table.place(member)
-            return .doubted
+        var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
+        if origin == .view { suspicion.needsRefutation = true }
+        if origin == .quorum, member.accusations.isConfirmed {
+            // Its first holder has waited for one probe interval, so all timers end together.
+            suspicion.started = min(suspicion.started, now - context.configuration.probeInterval)
+            member.suspicion = suspicion
+            return .accepted(accept(member, in: &table, at: now, emit: emit))
+        }
+        member.suspicion = suspicion
+        if member.stateSince == now {
+            // This node has only just heard of the member, and knows nothing in its favour.
+            markSuspect(member, in: &table, at: now, emit: emit)
         } else {
-            member.accusation = accusation
-            member.suspicion = suspicion(by: accuser, among: table.livingCount, context: context)
-            table.move(member, to: .suspect, at: context.now, emit: emit)
+            table.annotate(member.id) { $0 = member }
         }
-        return .suspected
+        return isNews ? .noted : .ignored
     }
 
     /// Signs this node's accusations again after a key rotation, which has made them invalid.
     static func signAccusationsAgain(table: inout MemberTable, identity: Identity) {
         guard let cluster = identity.cluster else { return }
-        for member in table.all where member.accusation?.accuser == identity.id {
-            table.annotate(member.id) {
-                $0.accusation = $0.accusation?.signed(by: identity.key, in: cluster)
-            }
+        for member in table.all where member.accusations[identity.id] != nil {
+            table.annotate(member.id) { $0.accusations.signAgain(by: identity, in: cluster) }
         }
     }
 
-    // MARK: Death
+    // MARK: Timers
 
-    /// When the next suspicion expires; one without a failed probe of this node waits for that first.
-    static func nextExpiry(in table: MemberTable) -> Instant? {
+    /// When `acceptDue` or `expire` next has work.
+    static func nextDeadline(in table: MemberTable, patience: Patience, context: NodeContext)
+        -> Instant?
+    {
         var next: Instant?
         for node in table.suspects {
-            guard let suspicion = table[node]?.suspicion, suspicion.isProbed else { continue }
-            next.bringForward(to: suspicion.deadline)
+            guard let member = table[node] else { continue }
+            next.bringForward(to: acceptance(of: member, patience: patience, context: context))
+            next.bringForward(to: expiry(of: member, patience: patience, context: context))
         }
         return next
     }
 
+    /// Accepts the quorums that this node has collected itself; returns them for gossip.
+    static func acceptDue(
+        in table: inout MemberTable, patience: Patience, context: NodeContext,
+        emit: (GossipEffect) -> Void
+    ) -> [[SuspectStatement]] {
+        table.suspects.sorted().compactMap { node in
+            guard let member = table[node],
+                let due = acceptance(of: member, patience: patience, context: context),
+                due <= context.now
+            else { return nil }
+            return accept(member, in: &table, at: context.now, emit: emit)
+        }
+    }
+
     /// Declares the members dead whose suspicion has expired.
-    static func expire(in table: inout MemberTable, at now: Instant, emit: (GossipEffect) -> Void) {
+    static func expire(
+        in table: inout MemberTable, patience: Patience, context: NodeContext,
+        emit: (GossipEffect) -> Void
+    ) {
         for node in table.suspects.sorted() {
-            guard var member = table[node], let suspicion = member.suspicion, suspicion.isProbed,
-                suspicion.deadline <= now
+            guard var member = table[node],
+                let due = expiry(of: member, patience: patience, context: context),
+                due <= context.now
             else { continue }
             member.suspicion = nil
-            table.move(member, to: .dead, at: now, emit: emit)
+            table.move(member, to: .dead, at: context.now, emit: emit)
         }
     }
 
@@ -164,19 +208,55 @@ enum SuspicionRules {
         let now = context.now
         let twoRounds = context.configuration.probeInterval * (2 * table.livingCount)
         let recent = table.dead.compactMap { node in
-            table[node].flatMap { now - $0.stateSince < twoRounds ? $0.accusation : nil }
+            table[node].flatMap {
+                now - $0.stateSince < twoRounds ? $0.evidenceOfDeath(for: table.owner) : nil
+            }
         }
         return recent.shuffled(using: &context.random).prefix(remindersMax).map(Rumour.suspect)
     }
 
-    /// Checked before the signature, because most accusations arrive many times.
-    private static func isNew(_ accuser: NodeID, for member: Member) -> Bool {
-        switch member.state {
-        case .suspect: return member.suspicion?.isNews(accuser) ?? false
-        case .dead, .left, .evicted: return false
-        case .alive:
-            guard member.clearedIncarnation == member.incarnation else { return true }
-            return member.doubters.count < Member.doubtersMax && !member.doubters.contains(accuser)
-        }
+    // MARK: Helpers
+
+    /// When a quorum that has come in one by one is accepted: this node's own probe gets its time first.
+    private static func acceptance(of member: Member, patience: Patience, context: NodeContext)
+        -> Instant?
+    {
+        guard let suspicion = member.suspicion, !suspicion.isAccepted,
+            member.accusations.isConfirmed
+        else { return nil }
+        let probe = context.configuration.probeInterval
+        let wait = suspicion.isProbed ? probe : probe * (1 + patience.healthScore)
+        return max(suspicion.started + wait + suspicion.standstill, patience.congestionEnd)
+    }
+
+    /// When the member is dead; `nil` while neither a probe of this node nor a quorum says so.
+    private static func expiry(of member: Member, patience: Patience, context: NodeContext)
+        -> Instant?
+    {
+        guard let suspicion = member.suspicion else { return nil }
+        let deadline = suspicion.deadline(accusers: member.accusations.count)
+        if suspicion.isProbed { return max(deadline, patience.congestionEnd) }
+        // An unhealthy node may not have read the refutation yet. It waits as long as its probe would.
+        let delay = context.configuration.probeInterval * patience.healthScore
+        return suspicion.isAccepted ? max(deadline + delay, patience.congestionEnd) : nil
+    }
+
+    private static func accept(
+        _ member: Member, in table: inout MemberTable, at now: Instant,
+        emit: (GossipEffect) -> Void
+    ) -> [SuspectStatement] {
+        var member = member
+        member.suspicion?.isAccepted = true
+        member.suspicion?.needsRefutation = true
+        markSuspect(member, in: &table, at: now, emit: emit)
+        return member.accusations.statements
+    }
+
+    private static func markSuspect(
+        _ member: Member, in table: inout MemberTable, at now: Instant,
+        emit: (GossipEffect) -> Void
+    ) {
+        guard member.state == .alive else { return table.annotate(member.id) { $0 = member } }
+        table.move(member, to: .suspect, at: now, emit: emit)
     }
 }

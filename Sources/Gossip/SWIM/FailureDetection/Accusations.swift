@@ -1,0 +1,35 @@
+import Model
+
+/// The signed accusations of one member at its current incarnation, each by another accuser.
+struct Accusations: Sendable {
+    /// In order of arrival; at most `quorum`.
+    private(set) var statements: [SuspectStatement] = []
+
+    /// How many distinct accusers a node believes without a failed probe of its own.
+    ///
+    /// It does not shrink with the cluster: a node that sees few others alive must not trust one of them.
+    static let quorum = 3
+
+    var count: Int { statements.count }
+
+    /// Whether enough members have accused it.
+    var isConfirmed: Bool { count >= Accusations.quorum }
+
+    /// Whether one more accuser would count; asked before its signature is verified.
+    func isNews(_ accuser: NodeID) -> Bool { !isConfirmed && self[accuser] == nil }
+
+    subscript(accuser: NodeID) -> SuspectStatement? { statements.first { $0.accuser == accuser } }
+
+    /// Adds a verified accusation that `isNews`.
+    mutating func add(_ statement: SuspectStatement) {
+        precondition(!isConfirmed, "a confirmed suspicion takes no more accusations")
+        statements.append(statement)
+    }
+
+    /// Signs this node's accusation with its current key.
+    mutating func signAgain(by identity: Identity, in cluster: ClusterID) {
+        statements = statements.map {
+            $0.accuser == identity.id ? $0.signed(by: identity.key, in: cluster) : $0
+        }
+    }
+}

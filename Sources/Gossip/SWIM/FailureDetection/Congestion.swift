@@ -1,0 +1,42 @@
+import Model
+
+/// Tells delay from loss: a reply to a probe that has already failed has waited in a queue.
+///
+/// Repeated pings, helpers and witnesses overcome loss, but only lengthen queues. Local health cannot tell
+/// the two apart. One late member is merely slow; two mean that this node or the whole cluster is behind.
+struct Congestion: Sendable {
+    /// The latest failed probes that have had no reply, the oldest first.
+    private var failed: [Probe] = []
+    /// The member that was late last, and until when a second one shows congestion.
+    private var lastLate: (member: NodeID, until: Instant)?
+    /// When the congestion counts as over, unless more replies are late.
+    private(set) var end: Instant = .zero
+
+    /// How many failed probes are remembered.
+    static let failedMax = 2 * Probes.activeMax
+
+    func isPresent(at now: Instant) -> Bool { now < end }
+
+    mutating func probeFailed(_ probe: Probe) {
+        if failed.count == Congestion.failedMax { failed.removeFirst() }
+        failed.append(probe)
+    }
+
+    /// Returns whether a failed probe matches a reply, and forgets that probe.
+    mutating func takeFailedProbe(where isMatch: (Probe) -> Bool) -> Bool {
+        guard let index = failed.firstIndex(where: isMatch) else { return false }
+        failed.remove(at: index)
+        return true
+    }
+
+    /// Forgets the probes of dead members: what these send after a partition has not waited in a queue.
+    mutating func forgetDead(in table: MemberTable) {
+        failed.removeAll { table.state(of: $0.target) == .dead }
+    }
+
+    /// Notes a late reply, which counts for `span`.
+    mutating func noteLateReply(from member: NodeID, span: Duration, at now: Instant) {
+        if let lastLate, lastLate.member != member, now < lastLate.until { end = now + span }
+        lastLate = (member, now + span)
+    }
+}

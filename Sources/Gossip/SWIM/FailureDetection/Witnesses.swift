@@ -1,0 +1,34 @@
+import Model
+
+/// Chooses the few members that are asked to probe a suspect.
+///
+/// Members are ranked by a hash of their ID and the suspect's (rendezvous hashing). So all accusers of one
+/// suspect ask the same members, and a member that only one of two lists has changes at most one witness.
+/// No accuser can influence the hash. Nothing depends on agreement: any member probes when it is asked, and
+/// any member's accusation counts.
+enum Witnesses {
+    /// How many members are asked at a time; two must confirm, so two may be out of reach.
+    static let count = 4
+
+    /// The witnesses for an accuser's first request (`attempt` 0), or the next in rank for a later one.
+    ///
+    /// - Parameter reachable: Members known to be in reach; they come first in a later request.
+    static func choose(
+        for suspect: NodeID, attempt: Int, reachable: [NodeID], table: MemberTable
+    ) -> [NodeID] {
+        let ranked = table.others { $0 == .alive }.filter { $0 != suspect }
+            .map { (rank: rank(of: $0, for: suspect), node: $0) }.sorted { $0 < $1 }
+        var chosen = attempt == 0 ? [] : Array(reachable.prefix(count - 1))
+        for offset in ranked.indices where chosen.count < count {
+            let node = ranked[(attempt * count + offset) % ranked.count].node
+            if !chosen.contains(node) { chosen.append(node) }
+        }
+        return chosen
+    }
+
+    private static func rank(of node: NodeID, for suspect: NodeID) -> UInt64 {
+        var first = SeededGenerator(seed: suspect.value.low)
+        var second = SeededGenerator(seed: first.next() ^ node.value.low)
+        return second.next()
+    }
+}
