@@ -16,6 +16,9 @@ final class MembershipCluster {
     /// How long a change may take until it is given up, in seconds; shown as this long.
     static let patienceSeconds = 90.0
 
+    /// How many members join at once; hundreds on one machine would time out.
+    private static let joinersMax = 50
+
     init(_ program: any MembershipProgram, of count: Int, in folder: String) {
         self.program = program
         self.count = count
@@ -35,7 +38,7 @@ final class MembershipCluster {
 
     // MARK: Life
 
-    /// Founds the cluster, and has all others join it at once.
+    /// Founds the cluster, and has all others join it, `joinersMax` at once.
     ///
     /// - Returns: The seconds from the start of their programs until every list is full.
     func form() async throws -> Double {
@@ -46,7 +49,12 @@ final class MembershipCluster {
         }
         let token = try await program.token(of: place(0))
         let begin = ContinuousClock.now
-        for number in 1..<count { try start(number, .joining(seed: seed, token: token)) }
+        for number in 1..<count {
+            try start(number, .joining(seed: seed, token: token))
+            if number % MembershipCluster.joinersMax == 0 {
+                _ = try await secondsUntilFull(since: begin)
+            }
+        }
         return try await secondsUntilFull(since: begin)
     }
 
@@ -144,7 +152,7 @@ final class MembershipCluster {
         let end = ContinuousClock.now + .seconds(MembershipCluster.patienceSeconds)
         while !condition() {
             guard ContinuousClock.now < end else { return false }
-            try? await Task.sleep(for: .milliseconds(20))
+            try? await Task.sleep(for: .milliseconds(max(20, count * count / 80)))
         }
         return true
     }

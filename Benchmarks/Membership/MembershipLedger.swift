@@ -71,6 +71,11 @@ final class MembershipLedger: Sendable {
 
     func isReady(_ member: Int) -> Bool { book.withLock { $0.ready[member] != nil } }
 
+    /// How many entries of all lists show a member as failed.
+    var failedCount: Int {
+        book.withLock { $0.views.values.joined().count { $0.value.state == .failed } }
+    }
+
     /// Since when each of these members lists all others of them; `nil` when one does not.
     ///
     /// A suspect is listed: only what is shown as failed or left has gone from a list.

@@ -23,7 +23,8 @@ struct MembershipAim {
         case "idle_false", "kill_false", "leave_shown_failed", "restart_at_once_false",
             "frozen_3s_false", "frozen_5s_false", "slow_false", "loss_10_false",
             "loss_30_datagrams_false", "deaf_collateral", "mute_collateral", "cut_false",
-            "split_false", "flood_false", "flood_overflows":
+            "silent_false", "overload_failed_after_10s", "split_false", "flood_false",
+            "flood_overflows":
             limit = 0
         default: return nil
         }
@@ -35,6 +36,11 @@ struct MembershipAim {
 struct MembershipReport {
     private var values: [String: [String: [Double]]] = [:]
     let nodes: Int
+
+    /// The times until a failure is noticed; their medians must not exceed Serf's.
+    private static let detectionTimes: Set = [
+        "kill_first_s", "kill_all_s", "silent_first_s", "silent_all_s", "split_noticed_s",
+    ]
 
     init(nodes: Int) { self.nodes = nodes }
 
@@ -62,6 +68,11 @@ struct MembershipReport {
                     let judged = aim.isCount ? own.max() ?? 0 : Sample(own).quantile(0.5)
                     row["met"] = judged <= aim.limit
                 }
+            }
+            if MembershipReport.detectionTimes.contains(name), let own = programs["magpie"],
+                let serf = programs["serf"]
+            {
+                row["no_slower_than_serf"] = Sample(own).quantile(0.5) <= Sample(serf).quantile(0.5)
             }
             report[name] = row
         }

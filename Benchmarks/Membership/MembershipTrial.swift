@@ -5,11 +5,13 @@ import Glibc
 enum MembershipPart: String, CaseIterable, ExpressibleByArgument, Sendable {
     case idle
     case kill
+    case silent
     case restart
     case leave
     case frozen
     case slow
     case loss
+    case overload
     case deaf
     case mute
     case cut
@@ -19,8 +21,8 @@ enum MembershipPart: String, CaseIterable, ExpressibleByArgument, Sendable {
     /// Whether the network has to fail for it.
     var needsFaults: Bool {
         switch self {
-        case .loss, .deaf, .mute, .cut, .split: true
-        case .idle, .kill, .restart, .leave, .frozen, .slow, .flood: false
+        case .loss, .overload, .deaf, .mute, .cut, .split: true
+        case .idle, .kill, .silent, .restart, .leave, .frozen, .slow, .flood: false
         }
     }
 }
@@ -52,11 +54,13 @@ struct MembershipTrial {
             switch part {
             case .idle: try await idle()
             case .kill: try await kill()
+            case .silent: try await silence()
             case .restart: try await restart()
             case .leave: try await leave()
             case .frozen: for seconds in [3, 5, 8] { try await freeze(for: seconds) }
             case .slow: try await slow()
             case .loss: try await lose()
+            case .overload: try await overload()
             case .deaf: try await isolate("deaf", .deaf(victim))
             case .mute: try await isolate("mute", .mute(victim))
             case .cut:
@@ -111,6 +115,19 @@ struct MembershipTrial {
         count("kill_false", since: begin) { $0.subject == victim }
         try cluster.restart(victim)
         _ = try await cluster.secondsUntilFull(since: begin)
+    }
+
+    /// A member fails without closing its connections, as in a power cut.
+    private mutating func silence() async throws {
+        let victim = victim
+        let begin = Clock.now
+        cluster.send(SIGSTOP, to: victim)
+        let times = await cluster.secondsUntil(
+            victim, is: .failed, by: cluster.others(than: victim), since: begin)
+        figures["silent_first_s"] = times.first
+        figures["silent_all_s"] = times.all
+        count("silent_false", since: begin) { $0.subject == victim }
+        cluster.send(SIGCONT, to: victim)
     }
 
     /// A member that was taken for failed comes back; and one that was away for a moment alone.
@@ -183,6 +200,31 @@ struct MembershipTrial {
         try await watch("loss_30_datagrams_false", under: .loss(0.3, datagramsAlone: true))
         try await cluster.settle()
         try await watch("loss_30_false", under: .loss(0.3, datagramsAlone: false))
+    }
+
+    /// A minute of 30 % loss; ten seconds after it no member may be shown as failed, nor for 20 s more.
+    private mutating func overload() async throws {
+        guard cluster.ledger.fullSince(among: cluster.running) != nil else {
+            throw BenchFailure("overload: the member lists are incomplete before any loss")
+        }
+        let (begin, before) = (Clock.now, cluster.usages())
+        try await network.impose(.loss(0.3, datagramsAlone: false))
+        try await Task.sleep(for: .seconds(60))
+        try await network.lift()
+        let (end, after) = (Clock.now, cluster.usages())
+        func rate(_ value: (WatchedProcess.Usage) -> Double) -> Double {
+            (after.map(value).reduce(0, +) - before.map(value).reduce(0, +))
+                / ((end - begin) / .seconds(1))
+        }
+        figures["overload_cores_used"] = rate(\.processorSeconds)
+        figures["overload_packets_per_s"] = rate(\.packets) / Double(after.count)
+        let deadline = end + .seconds(10)
+        try await Task.sleep(until: deadline)
+        let shown = cluster.ledger.failedCount
+        try await Task.sleep(for: .seconds(20))
+        figures["overload_failed_after_10s"] =
+            Double(shown + cluster.ledger.failures(since: deadline).count)
+        count("overload_false", since: begin)
     }
 
     /// Counts what is shown as failed while something is wrong that should harm nobody.
