@@ -59,7 +59,7 @@ enum SuspicionRules {
 
     /// Suspects a member that has failed this node's probe; returns who gets this node's accusation.
     ///
-    /// - Parameter reachable: The helpers that have answered during the probe; `nil` if there was none to ask.
+    /// `reachable` names the helpers that have answered during the probe; `nil` if there was none to ask.
     static func probeFailed(
         _ member: Member, reachable: [NodeID]?, table: inout MemberTable, identity: Identity,
         context: NodeContext, emit: (GossipEffect) -> Void

@@ -12,7 +12,7 @@ enum Witnesses {
 
     /// The witnesses for an accuser's first request (`attempt` 0), or the next in rank for a later one.
     ///
-    /// - Parameter reachable: Members known to be in reach; they come first in a later request.
+    /// In a later request the members that are known to be `reachable` come first.
     static func choose(
         for suspect: NodeID, attempt: Int, reachable: [NodeID], table: MemberTable
     ) -> [NodeID] {
