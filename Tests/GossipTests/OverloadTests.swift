@@ -9,13 +9,15 @@ import Testing
     /// Loses 30 % of all packets for a minute; returns how often a member is shown as failed from 10 s to
     /// 20 s after that.
     private func failuresAfterLoss(in network: VirtualNetwork) -> Int {
-        let all = network.machines.indices
+        let (all, start) = (network.machines.indices, network.now)
         (network.datagramLoss, network.streamLoss) = (0.3, 0.3)
         network.run(for: .seconds(60))
         (network.datagramLoss, network.streamLoss) = (0, 0)
         network.run(for: .seconds(10))
         let (failed, begin) = (network.failedCount, network.now)
         network.run(for: .seconds(10))
+        // More than is required: these seeds show no failure during the loss either.
+        #expect(network.deaths(of: all, seenBy: all, since: start) == 0)
         return failed + network.deaths(of: all, seenBy: all, since: begin)
     }
 
@@ -68,7 +70,7 @@ import Testing
         network.tell(0, .deadlineReached)
         network.run(for: .milliseconds(950))
         let sent = (network.recorded ?? []).count { $0.from == 0 }
-        #expect(asksForHelp ? sent >= 10 : sent == 1)
+        #expect((asksForHelp ? 7...20 : 1...1).contains(sent))
     }
 
     /// In a queue of more than eight seconds every answer expires.

@@ -52,7 +52,7 @@ package struct GossipConfiguration: Hashable, Sendable {
     package var suspicionStretch = 6.0
     /// How many direct pings an unanswered probe sends, evenly spaced; 1…10.
     ///
-    /// At 30 % loss, six make one probe in 200 fail instead of one in six.
+    /// At 30 % loss, six make one probe in 250 fail instead of one in nine.
     package var pingsPerProbe = 6
     /// A rumour is sent this many times, times log₁₀ of the cluster's size, rounded up (λ of SWIM
     /// §4.1).

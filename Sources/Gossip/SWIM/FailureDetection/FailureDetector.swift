@@ -273,13 +273,15 @@ struct FailureDetector: Sendable {
         }
     }
 
-    /// Looks at any authentic packet for a reply to a probe that has failed already.
+    /// Looks at any authentic datagram for a reply to a probe that has failed already.
     ///
     /// A member that has never heard from this node replies with a challenge instead of an ack.
     mutating func noteLateReply(
         _ packet: AuthenticPacket, table: inout MemberTable, context: NodeContext,
         emit: (GossipEffect) -> Void
     ) {
+        // Loss delays a stream, too.
+        guard packet.channel == .datagram else { return }
         let (node, now, interval) = (
             packet.sender, context.now, context.configuration.probeInterval
         )
@@ -298,8 +300,6 @@ struct FailureDetector: Sendable {
             else { return }
         default: return
         }
-        // Loss delays a stream, too.
-        guard packet.channel == .datagram else { return }
         congestion.noteLateReply(from: node, span: interval * (2 * health.stretch), at: now)
     }
 
