@@ -19,12 +19,12 @@ const SVG_TAGS = new Set(["svg", "path"]);
 /** The description of an element. A view that is shown again as the same object costs nothing. */
 export class View {
   /**
-   * @param {string} tag
+   * @param {string} selector
    * @param {Props} props
    * @param {Children} children
    */
-  constructor(tag, props, children) {
-    this.tag = tag;
+  constructor(selector, props, children) {
+    this.selector = selector;
     this.props = props;
     this.children = children;
   }
@@ -37,11 +37,11 @@ export class View {
  * @param {Children} children
  */
 export function h(selector, first, ...children) {
-  const [tag, ...classes] = selector.split(".");
+  const classes = selector.split(".").slice(1);
   const hasProps = first instanceof Object && first.constructor === Object;
   const props = hasProps ? { .../** @type {Props} */ (first) } : {};
   props.class = [...classes, props.class].filter(Boolean).join(" ") || null;
-  return new View(tag, props, hasProps ? children : [/** @type {Child} */ (first), ...children]);
+  return new View(selector, props, hasProps ? children : [/** @type {Child} */ (first), ...children]);
 }
 
 /** @type {WeakMap<Node, { key: string, view: View | string }>} */
@@ -83,7 +83,7 @@ function flatten(children, path, keyed) {
   children.forEach((child, index) => {
     if (Array.isArray(child)) flatten(child, `${path}${index}.`, keyed);
     else if (child instanceof View) {
-      const key = `${path}${child.tag}:${child.props.key ?? `#${index}`}`;
+      const key = `${path}${child.selector}:${child.props.key ?? `#${index}`}`;
       keyed.set(keyed.has(key) ? `${key}#${index}` : key, child);
     } else if (child || child === 0) keyed.set(`${path}${index}`, String(child));
   });
@@ -124,8 +124,8 @@ function updateChildren(parent, children, afterwards) {
 /** @param {View | string} view */
 function create(view) {
   if (!(view instanceof View)) return document.createTextNode("");
-  if (SVG_TAGS.has(view.tag)) return document.createElementNS("http://www.w3.org/2000/svg", view.tag);
-  return document.createElement(view.tag);
+  const [tag] = view.selector.split(".");
+  return SVG_TAGS.has(tag) ? document.createElementNS("http://www.w3.org/2000/svg", tag) : document.createElement(tag);
 }
 
 /**

@@ -36,7 +36,7 @@ const SECTIONS = [
 const root = /** @type {HTMLElement} */ (document.getElementById("page"));
 /** @type {Map<number, number>} The scroll position of each entry in the history, for Back. */
 const scrollPositions = new Map();
-/** @type {{ view: string, entry: number } | null} */
+/** @type {{ view: string, part: string, entry: number } | null} */
 let drawn = null;
 
 const focusMain = () => document.querySelector("main")?.focus({ preventScroll: true });
@@ -97,6 +97,7 @@ function page(route) {
 function draw() {
   const route = currentRoute();
   const view = `${route.section}/${route.id}`;
+  const part = `${route.query.before}/${route.query.page}`;
   if (!history.state) history.replaceState({ entry: Math.random() }, "");
   const { entry } = history.state;
   if (drawn) scrollPositions.set(drawn.entry, scrollY);
@@ -109,9 +110,9 @@ function draw() {
   const fullTitle = title ? `${title} · Magpie` : "Magpie";
   if (document.title !== fullTitle) document.title = fullTitle;
   const isNewView = drawn !== null && drawn.view !== view;
-  if (isNewView) scrollTo(0, scrollPositions.get(entry) ?? 0);
+  if (isNewView || (drawn && drawn.part !== part)) scrollTo(0, scrollPositions.get(entry) ?? 0);
   if (isNewView || (focused && !focused.isConnected && document.activeElement === document.body)) focusMain();
-  drawn = { view, entry };
+  drawn = { view, part, entry };
 }
 
 /** @param {KeyboardEvent} event */

@@ -48,7 +48,7 @@ function handle(event) {
   if (!state) return;
   if (event instanceof KeyboardEvent) press(event, state);
   else if (event.type === "pointerleave") state.pointer = undefined;
-  else if (event.type === "blur") state.chosenID = undefined;
+  else if (event.type === "blur") state.chosenID = state.pointer = undefined;
   else if (event instanceof MouseEvent) {
     state.pointer = { x: event.offsetX, y: event.offsetY };
     const href = event.type === "click" && chosen(state)?.href;

@@ -33,13 +33,21 @@ export function taskView(route) {
       explanations(task),
       h("div.columns",
         h("div.stack",
-          task.state === "queued" && whyPanel(task),
-          task.array ? memberMap(task, route) : output(),
+          task.array && memberMap(task, route),
+          isWaiting(task) && whyPanel(task),
+          !task.array && output(),
           attemptsPanel(task), parentsPanel(task)),
         panel("Details", null, details(task))),
     ];
   });
 }
+
+/**
+ * Whether a task is queued, or an array has queued members and no running ones.
+ * @param {Task} task
+ */
+const isWaiting = ({ state, array }) =>
+  state === "queued" || Boolean(array?.counts.queued && !array.counts.running && !array.counts.claimed);
 
 /** @param {Task} task */
 function explanations(task) {
@@ -63,7 +71,7 @@ function explanations(task) {
 function whyPanel(task) {
   /** @type {import("./poll.js").Polled<Why[]>} */
   const polled = poll(`v1/tasks/${task.id}/why`, 2000);
-  return panel("Why it has not started", null, loaded(polled, (answers) => {
+  return panel("Why it waits", null, loaded(polled, (answers) => {
     /** @type {Map<string, string[]>} */
     const nodes = new Map();
     for (const { node, reason } of answers) nodes.set(reason, [...(nodes.get(reason) ?? []), node].sort());

@@ -75,7 +75,7 @@ export function usersView(route) {
       "A share is the largest fraction of any one resource that a user's running tasks reserve. ",
       "At equal priority, the user with the smallest share goes next.")),
     panel("Usage", periods, loaded(usage, ({ submitters }) => {
-      const { shown, pager } = paged(submitters, PAGE_SIZE, route);
+      const { shown, pager } = paged(submitters, PAGE_SIZE, route, "usage-page");
       return [usageTable(shown), pager];
     })),
   ];

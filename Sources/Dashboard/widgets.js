@@ -137,20 +137,21 @@ export const step = (title, changes) => h("a.button", {
 }, title);
 
 /**
- * The page of a list that the parameter `page` names, and links to its neighbours.
+ * The page of a list that a parameter of the view names, and links to its neighbours.
  * @template T
  * @param {T[]} items
  * @param {number} size
  * @param {import("./route.js").Route} route
+ * @param {string} parameter
  */
-export function paged(items, size, { query }) {
+export function paged(items, size, { query }, parameter = "page") {
   const last = Math.max(1, Math.ceil(items.length / size));
-  const page = Math.min(Math.max(Math.floor(Number(query.page)) || 1, 1), last);
+  const page = Math.min(Math.max(Math.floor(Number(query[parameter])) || 1, 1), last);
   const first = (page - 1) * size;
   const shown = items.slice(first, first + size);
   const pager = last > 1 && h("footer",
     h("span", `${number(first + 1)}–${number(first + shown.length)} of ${number(items.length)}`),
-    step("Previous", page > 1 && { page: page - 1 }), step("Next", page < last && { page: page + 1 }));
+    step("Previous", page > 1 && { [parameter]: page - 1 }), step("Next", page < last && { [parameter]: page + 1 }));
   return { shown, pager };
 }
 

@@ -86,7 +86,7 @@ async function showsTheTruth(page, ids) {
       ["tasks?state=failed", /failed sweep .*1 of 1$/],
       ["schedules", /active nightly true 0 3 29 2 \*/],
       ["schedules/nightly", /No run has been due/],
-      [`tasks/${ids.filler}`, /Why it has not started .*node1, node2 .*rack=none/],
+      [`tasks/${ids.filler}`, /Why it waits .*node1, node2 .*rack=none/],
       [`tasks/${ids.array}`, /5 complete 1 failed/],
       [`tasks/${ids.job}`, new RegExp(`Attempts .*1 running ${node}`)],
       ["tasks/..%2Fnodes", /No such page/],
