@@ -73,10 +73,8 @@ export function nodeView(route) {
     return [
       heading([h("span.title", node.name), badge(nodeState(node))], nodeButton(node)),
       drainProgress(node),
-      h("div.columns",
-        h("div.stack",
-          panel("Timeline", rangeChoices(range), loaded(timeline, (data) => timelineChart(data, [node], 280)))),
-        panel("Details", null, details(node))),
+      panel("Details", null, h("div.across", details(node))),
+      panel("Timeline", rangeChoices(range), loaded(timeline, (data) => timelineChart(data, [node], 280))),
       panel("Running tasks", h("a", { href: link("tasks", { node: node.name }) }, "All tasks of this node"),
         loaded(running, (tasks) => (tasks.length > 0 ? taskTable(tasks) : empty("Nothing is running here.")))),
     ];

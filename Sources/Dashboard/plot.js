@@ -21,6 +21,8 @@ const REACH = 6;
 
 /** @type {WeakMap<HTMLCanvasElement, PlotState>} */
 const states = new WeakMap();
+/** @type {Record<string, Path2D>} */
+const signPaths = {};
 
 /**
  * @param {string} label What a screen reader says of the whole chart.
@@ -152,7 +154,7 @@ export function paintSign(pen, color, state, { x, y, size }) {
   pen.translate(x, y);
   pen.scale(size / 12, size / 12);
   Object.assign(pen, { strokeStyle: color(`${tone}-sign`), lineWidth: 1.6 });
-  pen.stroke(new Path2D(sign));
+  pen.stroke((signPaths[sign] ??= new Path2D(sign)));
   pen.restore();
 }
 
@@ -172,19 +174,19 @@ export function timeAxis(since, until, left, right) {
   const stepMs = 1000 * (TICK_SECONDS.find((seconds) => seconds >= leastSeconds) ?? 86_400);
   const zoneMs = new Date(since).getTimezoneOffset() * 60_000;
   /**
-   * Paints grid lines down to `bottom`, and their times below.
+   * Paints the grid lines and their times.
    * @param {CanvasRenderingContext2D} pen
    * @param {Palette} color
-   * @param {number} bottom
+   * @param {{ top: number, bottom: number, labelY: number }} place
    */
-  const paintGrid = (pen, color, bottom) => {
+  const paintGrid = (pen, color, { top, bottom, labelY }) => {
     pen.textAlign = "center";
     for (let time = Math.ceil((since - zoneMs) / stepMs) * stepMs + zoneMs; time <= until; time += stepMs) {
       pen.fillStyle = color("grid");
-      pen.fillRect(Math.round(x(time)), 0, 1, bottom);
+      pen.fillRect(Math.round(x(time)), top, 1, bottom - top);
       pen.fillStyle = color("muted");
       const label = clock(time).slice(0, stepMs < 60_000 ? 8 : 5);
-      if (x(time) > 24 && x(time) < right - 24) pen.fillText(label, x(time), bottom + 12);
+      if (x(time) > 24 && x(time) < right - 24) pen.fillText(label, x(time), labelY);
     }
     pen.textAlign = "left";
   };

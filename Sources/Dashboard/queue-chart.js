@@ -2,7 +2,7 @@
 
 import { plot, timeAxis } from "./plot.js";
 import { poll } from "./poll.js";
-import { clock, number } from "./text.js";
+import { clock, number, shortNumber } from "./text.js";
 import { empty, loaded, RANGE_SECONDS } from "./widgets.js";
 
 const LEFT = 44;
@@ -12,7 +12,6 @@ const SERIES = /** @type {const} */ ([
   { field: "running", title: "Running", tone: "busy", top: 98, bottom: 168 },
 ]);
 const BOTTOM = SERIES[1].bottom;
-const compact = new Intl.NumberFormat("en", { notation: "compact" });
 
 /** @param {string} range */
 export function queueChart(range) {
@@ -32,7 +31,8 @@ export function queueChart(range) {
  */
 function ceiling(value) {
   const unit = 10 ** Math.floor(Math.log10(Math.max(value, 1)));
-  return Math.max(Math.ceil(value / unit) * unit, 2);
+  const step = unit > 1 && value < 3 * unit ? unit / 2 : unit;
+  return Math.max(Math.ceil(value / step) * step, 2);
 }
 
 /**
@@ -67,7 +67,7 @@ function layOut(history, rangeMs, width) {
     height: BOTTOM + 20,
     rows: [targets],
     paint(pen, color) {
-      paintGrid(pen, color, BOTTOM);
+      paintGrid(pen, color, { top: 0, bottom: BOTTOM, labelY: BOTTOM + 12 });
       for (const { field, title, tone, top, bottom } of SERIES) {
         const most = ceiling(Math.max(...samples.map((sample) => sample[field])));
         const y = (/** @type {number} */ value) => bottom - (value / most) * (bottom - top - TITLE_HEIGHT);
@@ -75,7 +75,7 @@ function layOut(history, rangeMs, width) {
           pen.fillStyle = color(value ? "grid" : "line");
           pen.fillRect(LEFT, y(value), width - LEFT, 1);
           Object.assign(pen, { fillStyle: color("muted"), textAlign: "right" });
-          pen.fillText(compact.format(value), LEFT - 8, y(value));
+          pen.fillText(shortNumber(value), LEFT - 8, y(value));
         }
         Object.assign(pen, { fillStyle: color(tone), strokeStyle: color(tone), lineWidth: 1.5, textAlign: "left" });
         pen.fillText(title, LEFT, top + 11);

@@ -22,6 +22,14 @@ const small = new Intl.NumberFormat("en", { maximumFractionDigits: 2 });
 /** @param {number} value */
 export const number = (value) => (Math.abs(value) < 1 ? small : decimal).format(value);
 
+const compact = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
+
+/**
+ * A count for a narrow column: large ones as in "1.2M".
+ * @param {number} value
+ */
+export const shortNumber = (value) => (value < 10_000 ? decimal : compact).format(value);
+
 /** @param {number} fraction */
 export const percent = (fraction) => (fraction > 0 && fraction < 0.005 ? "<1%" : `${Math.round(fraction * 100)}%`);
 
@@ -35,7 +43,8 @@ export const plural = (count, noun) => `${number(count)} ${noun}${count === 1 ? 
 export function bytes(size) {
   const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
   const power = Math.min(Math.floor(Math.log2(Math.max(size, 1)) / 10), units.length - 1);
-  return `${number(size / 1024 ** power)} ${units[power]}`;
+  const value = size / 1024 ** power;
+  return `${number(value < 100 ? value : Math.round(value))} ${units[power]}`;
 }
 
 /**

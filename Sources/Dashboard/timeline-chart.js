@@ -8,6 +8,8 @@ import { clock, duration, number, plural, shorten, visible } from "./text.js";
 
 const LANE_HEIGHT_MAX = 18;
 const BAND_PADDING = 4;
+/** The times are at the top, where they stay in view however many nodes follow. */
+const AXIS_HEIGHT = 16;
 
 /** @type {Map<string, number>} The lane of each bar in the last drawing, so that bars do not jump. */
 let lastLanes = new Map();
@@ -94,7 +96,7 @@ function layOut(timeline, bands, width, bandHeightMax) {
   const { x, paintGrid } = timeAxis(Math.max(completeSince(timeline), first), until, left, width - 1);
   /** @type {Map<string, number>} */
   const lanes = new Map();
-  let bottom = 0;
+  let bottom = AXIS_HEIGHT;
   const placed = bands.map(({ name, spans }) => {
     const count = pack(spans, lanes);
     const pitch = Math.min(LANE_HEIGHT_MAX, bandHeightMax / count);
@@ -110,10 +112,10 @@ function layOut(timeline, bands, width, bandHeightMax) {
   });
   lastLanes = lanes;
   return {
-    height: bottom + 20,
+    height: bottom,
     rows: placed.map(({ bars }) => bars),
     paint(pen, color) {
-      paintGrid(pen, color, bottom);
+      paintGrid(pen, color, { top: AXIS_HEIGHT, bottom, labelY: 7 });
       for (const band of placed) {
         pen.fillStyle = color("line");
         pen.fillRect(0, band.bottom - 1, width, 1);

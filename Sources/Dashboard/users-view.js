@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { poll } from "./poll.js";
 import { withQuery } from "./route.js";
 import { userLink } from "./task-table.js";
-import { bytes, number, percent } from "./text.js";
+import { bytes, number, percent, shortNumber } from "./text.js";
 import { choices, empty, heading, loaded, meter, paged, panel, table } from "./widgets.js";
 
 const PAGE_SIZE = 50;
@@ -38,8 +38,8 @@ export function shareTable(shares, isDetailed) {
     ["User", "", user],
     ["Share", "", (row) => bar(row.share, percent(row.share))],
     ...(isDetailed ? reserved : []),
-    ["Running", "small number", (row) => number(row.running)],
-    ["Queued", "small number", (row) => number(row.queued)],
+    ["Running", "small number", (row) => shortNumber(row.running)],
+    ["Queued", "small number", (row) => shortNumber(row.queued)],
   ], shares, keyOf);
 }
 
@@ -53,8 +53,8 @@ function usageTable(rows) {
     ["CPU-hours", "short number wider", (row) => number(row.cpu_hours)],
     ["GiB-hours", "short number wide", (row) => number(row.memory_gib_hours)],
     ["GPU-hours", "short number wide", (row) => number(row.gpu_hours)],
-    ["Complete", "small number", (row) => number(row.tasks.complete ?? 0)],
-    ["Failed", "small number", (row) => number((row.tasks.failed ?? 0) + (row.tasks.lost ?? 0))],
+    ["Complete", "small number", (row) => shortNumber(row.tasks.complete ?? 0)],
+    ["Failed", "small number", (row) => shortNumber((row.tasks.failed ?? 0) + (row.tasks.lost ?? 0))],
   ], rows, keyOf);
 }
 
