@@ -5,6 +5,7 @@ import { downloadLink } from "./files.js";
 import { redraw } from "./frame.js";
 import { plain } from "./log-lines.js";
 import { LogStream } from "./log-stream.js";
+import { isStale } from "./poll.js";
 import { hasEnded } from "./states.js";
 import { capitalize, plural, shortID } from "./text.js";
 import { callout, empty, panel } from "./widgets.js";
@@ -56,7 +57,9 @@ export function logPanel(task) {
     log = { stream: new LogStream(task.id, outputArrived), lines: h("div"), count: 0, isBehind: false };
   }
   const { stream } = log;
-  stream.resume();
+  // A connection to a node that has vanished may never fail by itself.
+  if (isStale()) stream.pause();
+  else stream.resume();
   const isPaused = log.count > 0 && isHeld();
   if (log.isBehind && !isPaused) {
     const lines = stream.buffer.lines.map((line) => h("div", { key: line.number, class: line.kind }, plain(line)));
@@ -67,7 +70,7 @@ export function logPanel(task) {
     stream.buffer.isCut && h("span.muted", `Last ${plural(log.count, "line")}`),
     isPaused && (isFollowing || log.isBehind)
       ? h("button", { type: "button", onclick: follow }, "Follow")
-      : isFollowing && !stream.error && h("span.muted", "Following"),
+      : isFollowing && !stream.error && !isStale() && h("span.muted", "Following"),
     downloadLink(`v1/tasks/${task.id}/logs`, `${shortID(task.id)}.log`, "Download", { class: "button" }),
   ];
   const placeholder = stream.hasEnded ? "The task printed nothing." : "No output yet.";

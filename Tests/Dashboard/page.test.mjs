@@ -30,6 +30,12 @@ const gate = (name) => `until [ -e /shared/${name} ]; do sleep 0.1; done`;
 const openGate = (name) => writeFileSync(`${SHARED}/${name}`, "");
 const unplaceable = { constraints: ["rack=none"] };
 
+/** Runs in the page; a headless window is never hidden by itself. */
+function setHidden(value) {
+  Object.defineProperty(document, "hidden", { value, configurable: true });
+  document.dispatchEvent(new Event("visibilitychange"));
+}
+
 async function step(name, body) {
   const began = Date.now();
   console.log(name);
@@ -120,8 +126,11 @@ async function followsATask(page, ids) {
     assert.equal(await page.run(() => getSelection().toString().trim()), MARKUP);
     await page.click("button", "Follow");
     await page.shows(".log", /^3001 .* 5000$/);
+    await page.run(setHidden, true);
+    await page.run(setHidden, false);
+    await eventually("the log resumes at its cursor", () => page.requests.some((url) => /logs.*from=/.test(url)));
     openGate("end");
-    await page.shows(".log", /^3002 .* 5000 last$/);
+    await page.shows(".log", /^3002 .* 4999 5000 last$/);
     await page.shows("main", /failed Retry .*exit 3/);
     await page.until("the log's end is in view", () => {
       const log = document.querySelector(".log");
@@ -179,10 +188,6 @@ async function worksByKeyboard(page, ids) {
 
 async function keepsOthersOut(page, ids) {
   await step("a hidden page rests, and another origin can neither read nor drive it", async () => {
-    const setHidden = (value) => {
-      Object.defineProperty(document, "hidden", { value, configurable: true });
-      document.dispatchEvent(new Event("visibilitychange"));
-    };
     await page.run(setHidden, true);
     // The worst case: the other page has the same host, so it gets the cookie, and it knows the secret path.
     const base = await page.run(() => location.origin + location.pathname);
