@@ -87,7 +87,7 @@ async function showsTheTruth(page, ids) {
       ["nodes", /node1 alive leader .*node2 alive/],
       [`nodes/${nodeID}`, /1.5 of 2 [\d.]+ used .*running sh -c/],
       ["timeline", /1 complete 1 failed 1 running/],
-      ["users", /root 38% 1.5 64 MiB 1 20,052 .*Usage .*root .* 5 1/],
+      ["users", /root 38% 1.5 64 MiB 1 20.1K .*Usage .*root .* 5 1/],
       ["arrays", /queued large .*failed sweep .*2 of 2$/],
       ["tasks?state=failed", /failed sweep .*1 of 1$/],
       ["schedules", /active nightly true 0 3 29 2 \*/],
@@ -153,6 +153,8 @@ async function worksByKeyboard(page, ids) {
   await step("search and paging work by keyboard, and updates keep the focus", async () => {
     await page.go("tasks");
     await page.press("/", ..."filler");
+    // The second request for the whole word shows that the first was answered.
+    await eventually("the search is sent", () => page.requests.filter((url) => url.includes("=filler")).length > 1);
     await page.shows("footer", "50 of 52");
     await page.tabTo("tbody a");
     await submit("filler-new", "true", unplaceable);
