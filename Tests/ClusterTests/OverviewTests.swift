@@ -17,6 +17,8 @@ import Testing
         #expect(found == wanted, sourceLocation: place)
     }
 
+    /// A node with two tasks and an array.
+    ///
     /// Ann's task 1 lost an attempt and runs again. Bob's task 2 waits. Bob's array 3 has ten
     /// chunks of four members: one is complete and folded, one has a failed member, and one runs.
     private func sample() throws -> NodeRig {
