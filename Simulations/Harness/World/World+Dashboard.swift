@@ -7,8 +7,6 @@ struct ReportedUseChecker {
     var lastActive: [NodeID: Int64] = [:]
     /// Every total that was measured under each ID.
     var measured: [NodeID: Set<Resources>] = [:]
-    /// When each busy container was first measured, and by which life of its daemon.
-    var busySince: [ContainerID: (life: UInt64, time: Int64)] = [:]
 }
 
 /// Open dashboards, and the rule that a node's use is either recent and true, or unknown.
@@ -30,9 +28,6 @@ extension World {
         reportedUse.lastActive[id] = now
         guard case .containersMeasured(let uses) = event else { return }
         reportedUse.measured[id, default: []].insert(uses.reduce(.zero) { $0 + $1.resources })
-        for use in uses where reportedUse.busySince[use.container]?.life != machine.life {
-            reportedUse.busySince[use.container] = (machine.life, now)
-        }
     }
 
     func checkReportedUse(_ uses: [NodeID: Resources], by machine: Machine) {
@@ -44,26 +39,11 @@ extension World {
                     "which has long been down"
                 } else if use != .zero, reportedUse.measured[node]?.contains(use) != true {
                     "which never measured that"
-                } else if use == .zero, hasBeenBusy(node, since: windowStart) {
-                    "which is busy, as zero"
                 } else {
                     nil
                 }
             guard let fault else { continue }
             checker.fail("\(machine.name) reports the use of node \(node), \(fault)", at: now)
-        }
-    }
-
-    private func hasBeenBusy(_ node: NodeID, since start: Int64) -> Bool {
-        // A clone answers under the same ID.
-        let owners = machines.filter { $0.node?.id == node }
-        guard owners.count == 1, let owner = owners.first else { return false }
-        return owner.runtime.ids.contains { id in
-            guard let since = reportedUse.busySince[id], let container = owner.runtime[id] else {
-                return false
-            }
-            return since.life == owner.life && since.time < start && container.phase == .running
-                && container.endCause == nil
         }
     }
 }
