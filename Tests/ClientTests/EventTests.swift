@@ -32,7 +32,7 @@ import Testing
             "id: d\nevent: gap\ndata:{\"reason\":\"r\",\"message\":\"why\"}\n\nid: e\ndata: 2\n\n",
         ]
         try await FakeNode.run { _, number in
-            number < answers.count ? .whole(200, answers[number]) : .end
+            number < answers.count ? .broken(answers[number]) : .end
         } _: { node, connection in
             var (taken, notices) = ([String](), [String]())
             let events = ClusterEvents(connection: connection, absenceMax: .zero) {
@@ -45,6 +45,17 @@ import Testing
             #expect(
                 node.requests.map { $0.headers["last-event-id"].first } == [nil, "a", "c", "e"])
             #expect(notices.filter { $0.contains("missing") }.map { $0.contains("why") } == [true])
+        }
+    }
+
+    @Test func `the cluster's events end at once when the node shuts down`() async throws {
+        try await FakeNode.run { _, _ in
+            .whole(200, "id: a\ndata: 1\n\n")
+        } _: { node, connection in
+            await #expect(throws: ClientFailure.self) {
+                try await ClusterEvents(connection: connection).follow { _ in }
+            }
+            #expect(node.requests.count == 1)
         }
     }
 

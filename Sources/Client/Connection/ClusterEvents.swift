@@ -1,7 +1,7 @@
 import ControlAPI
 import Foundation
 
-/// The changes of all tasks and nodes, over broken connections and restarts of the node.
+/// The changes of all tasks and nodes, over broken connections.
 struct ClusterEvents {
     var connection: Connection
     /// How long the node may stay away.
@@ -14,6 +14,7 @@ struct ClusterEvents {
     /// Hands over the data of each event; it ends only with an error.
     ///
     /// - Throws: `Unreachable` when the first connection fails, or the node stays away.
+    ///   `ClientFailure` when the node shuts down.
     func follow(_ take: (Data) throws -> Void) async throws {
         var connection = connection
         var lostAt: ContinuousClock.Instant?
@@ -24,10 +25,12 @@ struct ClusterEvents {
                 var events = EventData(body: body, node: connection.name).makeAsyncIterator()
                 do {
                     while let event = try await events.next() { try deliver(event, to: take) }
+                    throw ClientFailure(
+                        "the node at \(connection.name) is shutting down; later events are not shown"
+                    )
                 } catch is Unreachable {
-                    // Handled like the stream's end.
+                    connection.lastEventID = events.lastID ?? connection.lastEventID
                 }
-                connection.lastEventID = events.lastID ?? connection.lastEventID
                 lostAt = .now
                 notify("lost the connection to \(connection.name); trying to resume")
             } catch let error where Connection.isAway(error) {
