@@ -70,7 +70,7 @@ function explanations(task) {
  */
 function whyPanel(task) {
   /** @type {import("./poll.js").Polled<Why[]>} */
-  const polled = poll(`v1/tasks/${task.id}/why`, 2000);
+  const polled = poll(`v1/tasks/${task.id}/why?stale=true`, 2000);
   return panel("Why it waits", null, loaded(polled, (answers) => {
     /** @type {Map<string, string[]>} */
     const nodes = new Map();
