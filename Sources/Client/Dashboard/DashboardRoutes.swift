@@ -10,11 +10,10 @@ enum DashboardRoutes {
         "access", "health", "overview", "history", "timeline", "shares", "usage", "events",
         "nodes", "nodes/*/drain", "trees/*/entries", "trees/*/file",
         "schedules", "schedules/*", "schedules/*/runs",
-        "tasks", "tasks/*", "tasks/*/why", "tasks/*/logs", "tasks/*/events", "tasks/*/stats",
-        "tasks/*/members", "tasks/*/chunks", "tasks/*/chunks/*/logs",
+        "tasks", "tasks/*", "tasks/*/why", "tasks/*/logs", "tasks/*/stats", "tasks/*/members",
     ]
     private static let actions = [
-        "tasks/*/cancel", "tasks/*/retry", "tasks/*/snapshot", "nodes/*/drain", "nodes/*/resume",
+        "tasks/*/cancel", "tasks/*/retry", "nodes/*/drain", "nodes/*/resume",
         "schedules/*/pause", "schedules/*/resume",
     ]
     /// The types of the page's own files.
