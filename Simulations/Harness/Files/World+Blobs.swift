@@ -158,7 +158,7 @@ extension World {
     // MARK: Reports
 
     /// Sends the inventory, unless this daemon has had it.
-    private func sendInventory(of machine: Machine) {
+    func sendInventory(of machine: Machine) {
         guard machine.inventoryLife != machine.life else { return }
         machine.inventoryLife = machine.life
         tell(machine, .blobs(.inventory(machine.blobs.inventory)))

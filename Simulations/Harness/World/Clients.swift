@@ -25,6 +25,8 @@ enum ClientStep {
     case copyImage(Int, machine: Int)
     /// Takes a snapshot of a task, or reads what it has left.
     case lookAtFiles(Int)
+    /// Drains or resumes a node.
+    case maintain
 }
 
 /// One task, as its client sees it.
@@ -106,6 +108,7 @@ struct Clients {
         case evict
         case recoverLock
         case leave
+        case drain(isLocal: Bool)
         case files(FileRequest)
     }
 

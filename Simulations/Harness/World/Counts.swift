@@ -26,6 +26,10 @@ package struct Counts: Sendable {
     package var imageCopies = 0
     /// Nodes that have left when they were asked to.
     package var departures = 0
+    /// Drains that finished.
+    package var drains = 0
+    /// Running tasks that a drain's deadline stopped.
+    package var drainMoves = 0
     /// Containers that were made.
     package var creates = 0
     /// Devices that containers were made with.

@@ -39,6 +39,7 @@ extension World {
         case .meddle(let number): meddle(number)
         case .lookAtFiles(let number): lookAtFiles(of: number)
         case .recoverLock: recoverLock()
+        case .maintain: maintain()
         case .importImage(let number): importImage(number)
         case .copyImage(let number, let machine): copyImage(number, on: machines[machine])
         case .forget(let node):
@@ -132,6 +133,7 @@ extension World {
             checkCopies(ofImage: number, copies, by: machine, asked: entry.asked)
         case (.nodeUse, .nodeUse(let uses, _)): checkReportedUse(uses, by: machine)
         case (.recoverLock, .accepted): lockRecovered()
+        case (.drain(isLocal: true), .drain(let report)): checkDurable(report, by: machine)
         case (.leave, .accepted): left(machine, asked: entry.asked)
         case (.token(let joiner), .token(let token, _)): join(joiner, with: token, by: machine)
         default: break

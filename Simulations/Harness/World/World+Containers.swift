@@ -29,6 +29,7 @@ extension World {
     func perform(_ command: ContainerCommand, on id: ContainerID, of machine: Machine) {
         var refusal: ContainerEvent?
         if case .start = command { checkStart(of: id, on: machine) }
+        if case .noteEnd(.drained) = command { checkMove(of: id, on: machine) }
         if case .removeLog = command {
             machine.logs = machine.logs.filter { $0.task != id.task || $0.token > id.token }
         }

@@ -11,6 +11,7 @@ extension World {
             counts.claimRequests += 1
             counts.claims += count
             noteClaimRequest(by: machine)
+            checkMayClaim(machine)
             if isStudy { log.asksForClaims(machine.index, at: now) }
         case .claimGranted(let task, let token):
             counts.grants += 1
@@ -102,6 +103,7 @@ extension World {
             case .put(.task, let key, _):
                 guard let value = Wide128(bytes: key[...]) else { continue }
                 checker.wrote(TaskID(value), by: machine.name, at: now)
+            case .put(.identity, let key, let value): checkDrainRow(key, value, by: machine)
             case .delete(.task, let key):
                 guard let value = Wide128(bytes: key[...]) else { continue }
                 let task = TaskID(value)

@@ -116,6 +116,7 @@ extension World {
         guard checker.violation == nil else { return }
         planTimedWork()
         plan()
+        planDrains()
         importImages()
         network.conditions = faults.conditions
         for machine in machines { machine.runtime.latency.slowShare = faults.slowStepShare }

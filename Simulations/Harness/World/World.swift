@@ -72,6 +72,7 @@ package final class World {
     var files: FileWorkload
     var arrays: ArrayWorkload
     var timed: TimeWorkload
+    var drains: DrainWorkload
     /// The images that tasks may need.
     let library: ImageLibrary
     var namedImages: Set<Int> = []
@@ -128,6 +129,7 @@ package final class World {
         files = FileWorkload(seed: scenario.seed)
         arrays = ArrayWorkload(seed: scenario.seed)
         timed = TimeWorkload(seed: scenario.seed)
+        drains = DrainWorkload(seed: scenario.seed)
         let logStoreWait = BlobTiming(profile: scenario.profile).logStoreWait
         outputChecker = OutputChecker(storeWait: logStoreWait / VirtualClock.rateMax)
         faults = Faults(

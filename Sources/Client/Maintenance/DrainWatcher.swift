@@ -77,6 +77,7 @@ struct DrainWatcher {
                 case "files": "copying task files to other nodes"
                 case "task_table": "waiting until other nodes have all unfinished tasks"
                 case "leadership": "handing over the lock's leadership"
+                case "gossip": "telling the other nodes"
                 default: "finishing"
                 }
             return [(text, prefix + text)]

@@ -31,6 +31,8 @@ package struct DrainReport: Hashable, Sendable {
         case taskTable
         /// Another voter is taking over as the lock's leader.
         case leadership
+        /// The other members are being told that the node is drained.
+        case gossip
     }
 
     /// The drain; `nil` when the node takes work.

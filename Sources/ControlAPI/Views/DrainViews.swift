@@ -67,7 +67,7 @@ package struct DrainStatusView: Codable, Hashable, Sendable {
     package var running = 0
     /// The IDs of some of them that may not run again, so that the deadline does not stop them.
     package var unmovable: [String] = []
-    /// `tasks`, `results`, `quorum`, `files`, `task_table` or `leadership`, while it is draining.
+    /// `tasks`, `results`, `quorum`, `files`, `task_table`, `leadership` or `gossip`, while draining.
     package var waitingFor: String?
     /// What switching the node off would cost.
     package var warnings: [String] = []

@@ -100,6 +100,7 @@ extension DrainStatusView {
             case .files: "files"
             case .taskTable: "task_table"
             case .leadership: "leadership"
+            case .gossip: "gossip"
             }
         }
     }

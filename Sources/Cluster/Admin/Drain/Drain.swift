@@ -42,6 +42,10 @@ struct Drain: Sendable {
 
     private let metadata: NodeMetadata
     private let mutation: NodeMutation?
+    /// How long gossip needs to take the news that the node is drained to other members.
+    ///
+    /// Clients hear it only then: a node that stopped sooner would look as if it had failed.
+    private let gossipTime: Duration
     var store: DrainStore
     /// The drain that the fields below are about.
     private var current: NodeDrain?
@@ -53,10 +57,12 @@ struct Drain: Sendable {
     private var uncopiedCount = 0
     private var transferCount = 0
     private var nextTransfer = Instant.zero
+    private var gossipEnd = Instant.zero
 
     init(_ configuration: NodeConfiguration, restored: DurableImage) {
         metadata = configuration.metadata
         mutation = configuration.mutation
+        gossipTime = GossipConfiguration(of: configuration).rumourInterval * 4
         store = DrainStore(configuration, restored: restored)
     }
 
@@ -115,8 +121,7 @@ struct Drain: Sendable {
     }
 
     private mutating func handOver(_ context: Context) -> [Action] {
-        let before = handover
-        var actions: [Action] = []
+        let actions: [Action]
         switch handover {
         case .waiting(let start):
             guard start <= context.now, claimsStep(context) == nil,
@@ -136,11 +141,11 @@ struct Drain: Sendable {
         case .over:
             guard claimsStep(context) == nil, !mustPassLeadership(context), !store.isWriting
             else { return [] }
+            if context.membership.aliveCount > 1 { gossipEnd = context.now + gossipTime }
             return store.markComplete() + follow(context)
         }
         // The next step may be due already.
-        return handover == before
-            ? actions : actions + [.timer(.lifecycle(.drain), due: context.now + .milliseconds(1))]
+        return actions + [.timer(.lifecycle(.drain), due: context.now + .milliseconds(1))]
     }
 
     /// Files that unfinished tasks need hold the drain up for as long as there is a node to take them.
@@ -206,6 +211,10 @@ struct Drain: Sendable {
     private func report(_ context: Context) -> DrainReport {
         var report = DrainReport(drain: store.saved, uncopiedCount: uncopiedCount)
         report.runningCount = context.supervisor.claims { $0.phase != .ended }.count
+        if report.drain?.isComplete == true, context.now < gossipEnd {
+            report.drain?.isComplete = false
+            report.step = .gossip
+        }
         guard store.saved?.isComplete == false else { return report }
         report.timeLeft = deadline.map { max($0 - context.now, .zero) }
         let unmovable = context.supervisor.claims(where: isUnmovable)

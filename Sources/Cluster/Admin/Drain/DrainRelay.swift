@@ -26,7 +26,7 @@ struct DrainRelay: Sendable {
         try command.validate()
         guard let member = membership.member(target) else { throw .noSuchMember(target) }
         if member.state == .dead, let drain = member.metadata.drain, drain.isComplete,
-            command != .resume
+            command.changesNothing(in: drain)
         {
             return [.reply(request, .drain(DrainReport(drain: drain)))]
         }
@@ -80,7 +80,7 @@ struct DrainRelay: Sendable {
         case .left, .evicted:
             let state = MemberState(member.state).predicate
             return Refusal(.conflict, "\(node) \(state), and runs no tasks; see 'client nodes'")
-        case .dead where command == .resume:
+        case .dead where command == .resume || member.metadata.drain?.isComplete == true:
             return Refusal(
                 .conflict,
                 "\(node) is down, and keeps its drain state on its own disk; start its daemon, and "
@@ -105,6 +105,12 @@ struct DrainRelay: Sendable {
 }
 
 extension DrainCommand {
+    /// Whether a finished drain is all that it asks for.
+    fileprivate func changesNothing(in drain: NodeDrain) -> Bool {
+        guard case .start(_, _, let reason) = self else { return self == .status }
+        return reason == nil || reason == drain.reason
+    }
+
     fileprivate func validate() throws(Refusal) {
         guard case .start(let deadline, let isForced, let reason) = self else { return }
         if let deadline, deadline < .zero || deadline > DrainCommand.deadlineMax {

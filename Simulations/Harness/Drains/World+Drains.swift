@@ -1,0 +1,100 @@
+import Cluster
+import Model
+
+/// An operator who drains and resumes nodes through any member, whatever else goes wrong.
+struct DrainWorkload {
+    var random: SeededGenerator
+    /// Whether the operator's deadlines also stop tasks that may not run again.
+    var isForced = false
+
+    /// Has its own generator, so that a run without drains is the same as ever.
+    init(seed: UInt64) {
+        random = SeededGenerator(seed: seed ^ 0x6472_6169_6E73_2121)
+    }
+}
+
+/// The operator's steps, and what a drain promises.
+extension World {
+    /// The key of a node's drain in `DurableSpace.identity`.
+    private static let drainKey: [UInt8] = [17]
+
+    /// Decides whether the run has drains.
+    func planDrains() {
+        guard scenario.features >= .schedules, drains.random.happens(scenario.drainChance) else {
+            return
+        }
+        drains.isForced = drains.random.happens(0.2)
+        queue.insert(.client(.maintain), at: now)
+    }
+
+    /// Drains or resumes some node; after the faults, waits for each drain to finish and resumes it.
+    func maintain() {
+        let pause = drains.random.duration(upTo: .seconds(2) * scenario.absenceScale)
+        queue.insert(.client(.maintain), at: now + pause.nanoseconds)
+        for machine in machines where drain(on: machine) != nil && machine.node != nil {
+            if machine.frozenUntil <= now { sendInventory(of: machine) }
+            guard !isSafetyPhase else { continue }
+            let command: DrainCommand = drain(on: machine)?.isComplete == true ? .resume : .start()
+            ask(machine, .drain(machine.key.id, command), for: .drain(isLocal: true))
+        }
+        let target = machines[drains.random.index(below: machines.count)]
+        let asked = machines[drains.random.index(below: machines.count)]
+        guard isSafetyPhase, asked.node?.isMember == true else { return }
+        var command = DrainCommand.resume
+        // Most nodes stay in service, so that moved tasks have somewhere to go.
+        let drainedCount = machines.count { drain(on: $0) != nil }
+        if drains.random.happens(2 * drainedCount < machines.count ? 0.7 : 0.1) {
+            let deadline = drains.random.duration(upTo: scenario.leaseLength / 2)
+            command =
+                drains.random.happens(0.7)
+                ? .start(deadline: deadline, isForced: drains.isForced, reason: "test") : .start()
+        }
+        ask(asked, .drain(target.key.id, command), for: .drain(isLocal: asked === target))
+    }
+
+    /// A machine that is still out of service, in words.
+    func unsettledDrain(among present: [Machine]) -> String? {
+        present.lazy.compactMap { machine in
+            self.drain(on: machine).map { "\(machine.name) is still \($0.stateName)" }
+        }.first
+    }
+
+    // MARK: Checks
+
+    /// A node's answer about its own drain is what its disk says.
+    func checkDurable(_ report: DrainReport, by machine: Machine) {
+        guard (report.drain == nil) != (drain(on: machine) == nil) else { return }
+        checker.fail("\(machine.name) confirmed a drain or resume that is not on its disk", at: now)
+    }
+
+    /// A node with a drain on its disk claims nothing, whichever daemon reads that disk.
+    func checkMayClaim(_ machine: Machine) {
+        guard scenario.drainChance > 0, let drain = drain(on: machine) else { return }
+        checker.fail("\(machine.name) claimed tasks although it is \(drain.stateName)", at: now)
+    }
+
+    /// Only a forced drain stops a task that may not run again.
+    func checkMove(of id: ContainerID, on machine: Machine) {
+        counts.drainMoves += 1
+        guard !drains.isForced, let task = machine.node?.task(id.task), task.token == id.token,
+            !task.spec.runsAgain(
+                after: .loss, AttemptCount(used: UInt32(task.attempt), failures: 0))
+        else { return }
+        checker.fail("\(machine.name) was drained of \(id), which may not run again", at: now)
+    }
+
+    /// Nothing runs on a node that records that it is drained.
+    func checkDrainRow(_ key: [UInt8], _ value: [UInt8], by machine: Machine) {
+        guard key == World.drainKey, (try? NodeDrain(decoding: value))?.isComplete == true else {
+            return
+        }
+        if drain(on: machine)?.isComplete != true { counts.drains += 1 }
+        let running = machine.runtime.ids.first { machine.runtime[$0]?.phase == .running }
+        guard let running else { return }
+        checker.fail("\(machine.name) is drained, but still runs \(running)", at: now)
+    }
+
+    private func drain(on machine: Machine) -> NodeDrain? {
+        machine.disk[.identity, World.drainKey].flatMap { try? NodeDrain(decoding: $0) }
+    }
+}
