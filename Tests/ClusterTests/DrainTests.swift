@@ -1,4 +1,5 @@
 import Gossip
+import Lock
 import Model
 import Testing
 
@@ -28,7 +29,7 @@ extension FileCluster {
     private let task = FileCluster.task(1)
 
     @Test func `a drained node has handed over its results, its files and the lead`() throws {
-        let cluster = try FileCluster(3)
+        let cluster = try FileCluster(3, isReadable: true)
         let (_, id) = try cluster.launch(FileCluster.spec(on: 0), as: task)
         try #require(try cluster.node(0) { $0.lock.isLeader })
         cluster.drain(1, via: 2)
@@ -68,7 +69,7 @@ extension FileCluster {
     }
 
     @Test func `the deadline outlives a restart, and spares a task's last attempt`() throws {
-        let cluster = try FileCluster(3)
+        let cluster = try FileCluster(3, isReadable: true)
         var (retried, once) = (FileCluster.plain(on: 1), FileCluster.plain(on: 1))
         (retried.restart, once.restart) = (.onFailure(restartsMax: 1), .never)
         let moved = try cluster.launch(retried, as: task).id
@@ -101,7 +102,7 @@ extension FileCluster {
     }
 
     @Test func `a node that is down or older is refused, with the remedy`() throws {
-        let cluster = try FileCluster(4, older: [3])
+        let cluster = try FileCluster(4, older: [3], isReadable: true)
         cluster.stop(2)
         let rows: [(target: Int, command: DrainCommand, text: String)] = [
             (2, .start(), "does not answer"), (2, .start(), "start its daemon"),

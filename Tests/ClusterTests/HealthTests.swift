@@ -44,7 +44,9 @@ extension FileCluster {
         Row(testDescription: "one node", nodes: 1, codes: "few_nodes", margin: 0),
         Row(testDescription: "two nodes", nodes: 2, codes: "few_nodes", margin: 0),
         Row(testDescription: "a new voter", nodes: 2, codes: "voters_pending", margin: 0) {
+            $0.loses = { _, receiver, packet in receiver == 2 && packet.hasPrefix("lock") }
             try $0.add()
+            $0.run(for: .seconds(1))
         },
         Row(testDescription: "an older node", older: [2], codes: "mixed_versions"),
         Row(testDescription: "a dead voter", codes: "node_dead!", margin: 0) { stop(2, in: $0) },
@@ -90,7 +92,7 @@ extension FileCluster {
 
     @Test(arguments: rows)
     func `the report is true, and each failure has a remedy`(row: Row) throws {
-        let cluster = try FileCluster(row.nodes, older: row.older)
+        let cluster = try FileCluster(row.nodes, older: row.older, isReadable: true)
         try row.arrange(cluster)
         let health = try cluster.health()
         let codes = health.findings.map { $0.code.rawValue + ($0.isFailure ? "!" : "") }
@@ -107,7 +109,7 @@ extension FileCluster {
     }
 
     @Test func `a node without a quorum is not ready, except just after its start`() throws {
-        let cluster = try FileCluster(3)
+        let cluster = try FileCluster(3, isReadable: true)
         func isReady() throws -> Bool {
             try cluster.node(0) { ClusterHealth.unreadiness(of: $0, at: cluster.now) == nil }
         }

@@ -1,4 +1,5 @@
 import Cluster
+import Gossip
 import Model
 
 /// An operator who drains and resumes nodes through any member, whatever else goes wrong.
