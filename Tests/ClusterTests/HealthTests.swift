@@ -24,7 +24,7 @@ extension FileCluster {
 
     private static func stop(_ nodes: Int..., in cluster: FileCluster) {
         nodes.forEach(cluster.stop)
-        cluster.run(for: .seconds(20))
+        cluster.run(for: .seconds(10))
     }
 
     private static func holdTask(in cluster: FileCluster) throws {

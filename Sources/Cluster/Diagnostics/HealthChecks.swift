@@ -161,7 +161,8 @@ struct HealthChecks {
         let own = (node.configuration.features, node.configuration.version)
         let others = members.filter { ($0.metadata.features, $0.metadata.version) != own }
         guard !others.isEmpty else { return nil }
-        let older = others.filter { $0.metadata.features < own.0 }
+        let older =
+            node.features.isOpen(own.0) ? [] : others.filter { $0.metadata.features < own.0 }
         guard older.isEmpty else {
             return finding(
                 .mixedVersions, older,

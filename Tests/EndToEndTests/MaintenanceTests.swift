@@ -1,0 +1,55 @@
+import Foundation
+import Glibc
+import Testing
+
+/// What an operator sees of `nodes drain`, `nodes resume` and `health`.
+@Suite(
+    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .timeLimit(.minutes(5)))
+struct MaintenanceTests {
+    @Test func `a drain outlasts its client and its daemon, and health follows it`() async throws {
+        try await TestCluster.run(of: 1) { cluster in
+            let node = cluster.nodes[0]
+            func expect(_ arguments: String..., code: Int32, _ text: String) async throws {
+                let result = try await node.client(arguments)
+                let said = result.output + result.errors
+                #expect(result.code == code && said.contains(text), "\(arguments): \(said)")
+            }
+            _ = try await node.client("run", "-d", "--restart", "never", "sleep", "600")
+            try await eventually("the task runs") {
+                try await cluster.tasks(seenBy: node).first?.state == "running"
+            }
+            // The shell records its process ID, and then becomes the client.
+            let (errors, id) = (cluster.folder.path + "/errors", cluster.folder.path + "/pid")
+            let script = "echo $$ > \(id); exec \"$@\" 2> \(errors)"
+            async let interrupted = Program.run(
+                "/bin/sh",
+                ["-c", script, "sh", Program.path("client").string]
+                    + ["nodes", "drain", node.name, "--deadline", "0", "--reason", "new\ndisk"],
+                environment: node.environment)
+            func text(_ path: String) -> String {
+                ((try? String(contentsOfFile: path, encoding: .utf8)) ?? "")
+                    .trimmingCharacters(in: .newlines)
+            }
+            try await eventually("the client names the task") {
+                text(errors).contains("1 task may not run again")
+            }
+            kill(try #require(pid_t(text(id))), SIGINT)
+            #expect(try await interrupted.code == 130)
+            #expect(text(errors).contains("the drain goes on"))
+
+            await node.kill()
+            try await expect("health", code: 1, "can't reach the node")
+            try await node.start(["start"])
+            try await expect("nodes", code: 0, "draining")
+            try await expect("nodes", code: 0, "new\\ndisk")
+            try await expect("health", "-o", "json", code: 1, "no_workers")
+            try await expect(
+                "nodes", "drain", node.name, "--deadline", "0", "--force", code: 0, "is drained")
+            #expect(try await cluster.tasks(seenBy: node).first?.state == "lost")
+            try await expect("nodes", "resume", "nobody", code: 1, "there is no node nobody")
+            try await expect("nodes", "resume", node.name, code: 0, "accepts tasks again")
+            try await expect("health", code: 0, "healthy: Work can start")
+        }
+    }
+}
