@@ -169,6 +169,7 @@ package struct Node: Sendable {
             perform(schedules.loaded(name, rules, at: now), at: now, emit: emit)
         case .pressure(let pressure):
             scheduler.pressureReported(pressure)
+            pending.tickets.watch(at: now)
             if arrays.sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
             let lost = ReleasedClaims.markLost(scheduler.holders, table, membership, lock)
             perform(lost, at: now, emit: emit)

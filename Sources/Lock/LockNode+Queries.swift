@@ -19,6 +19,9 @@ extension LockNode {
     /// How many of this node's operations the leader has yet to answer.
     package var pendingOperationCount: Int { client.requests.pendingCount }
 
+    /// Since when the leader owes this node an answer; `nil` when it owes none.
+    package var unansweredSince: Instant? { client.requests.unansweredSince }
+
     // MARK: Voters
 
     /// The voters as far as this node knows, sorted.

@@ -108,6 +108,25 @@ extension FileCluster {
         #expect(try cluster.health(at: 2).findings.map(\.code) == [.noLease])
     }
 
+    @Test func `a disk that hangs shows, and so does the lock that waits for it`() throws {
+        var rig = try NodeRig()
+        rig.run(for: .seconds(2))
+        func failures() -> [ClusterHealth.Finding.Code] {
+            ClusterHealth(of: rig.node, at: rig.now).findings.filter(\.isFailure).map(\.code)
+        }
+        rig.spaceAwaited = .raftLog
+        _ = rig.ask(.submit(TaskSpec(command: ["true"]), id: nil, ack: .copies(1)))
+        rig.run(for: .seconds(1))
+        rig.step(.pressure(MachinePressure(memoryAvailableBytes: 1 << 30, isDiskFull: false)))
+        var seen = [failures()]
+        rig.run(for: rig.node.configuration.lock.leaseLength + .seconds(1))
+        seen.append(failures())
+        rig.spaceAwaited = nil
+        rig.finishWrites()
+        rig.run(for: .seconds(2))
+        #expect(seen + [failures()] == [[], [.lockStalled, .diskFailing], []])
+    }
+
     @Test func `a node without a quorum is not ready, except just after its start`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         func isReady() throws -> Bool {

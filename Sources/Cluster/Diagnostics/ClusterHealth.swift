@@ -13,6 +13,7 @@ package struct ClusterHealth: Hashable, Sendable {
             case notMember = "not_member"
             case noQuorum = "no_quorum"
             case recovering
+            case lockStalled = "lock_stalled"
             case noWorkers = "no_workers"
             case nodeDead = "node_dead"
             case tasksHeld = "tasks_held"
@@ -42,8 +43,8 @@ package struct ClusterHealth: Hashable, Sendable {
         /// Whether it makes the cluster unhealthy; otherwise it is a note.
         package var isFailure: Bool {
             switch code {
-            case .notMember, .noQuorum, .recovering, .noWorkers, .nodeDead, .tasksHeld, .noLease,
-                .diskFailing, .blobStoreFull, .voteLost, .clockSkew:
+            case .notMember, .noQuorum, .recovering, .lockStalled, .noWorkers, .nodeDead,
+                .tasksHeld, .noLease, .diskFailing, .blobStoreFull, .voteLost, .clockSkew:
                 true
             case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
                 .mixedVersions:
@@ -86,7 +87,8 @@ package struct ClusterHealth: Hashable, Sendable {
         let all = checks.findings
         findings = all.filter(\.isFailure) + all.filter { !$0.isFailure }
         canStartWork = !all.contains {
-            [.notMember, .noQuorum, .recovering, .noWorkers, .noLease].contains($0.code)
+            [.notMember, .noQuorum, .recovering, .lockStalled, .noWorkers, .noLease].contains(
+                $0.code)
         }
     }
 

@@ -50,11 +50,26 @@ struct HealthChecks {
             let absent = members.filter { node.lock.voters.contains($0.id) && !$0.state.isInReach }
             return finding(.noQuorum, absent, loss.description, "start the voters again")
         }
-        guard !node.lock.holdsLease(at: now) else { return nil }
+        guard !node.lock.holdsLease(at: now) else { return stalledLock }
         return local(
             .noLease, "has no lease from the lock, and starts no task",
             "if it has just started, wait a few seconds; otherwise read its log, and check its "
                 + "network and its CPU")
+    }
+
+    /// Voters whose disks hang still renew leases, but commit nothing.
+    private var stalledLock: Finding? {
+        guard let seconds = overdueSeconds(since: node.lock.unansweredSince) else { return nil }
+        return finding(
+            .lockStalled, members.filter { node.lock.voters.contains($0.id) },
+            "the lock has not answered a request of node \(node.configuration.name) for \(seconds) s",
+            "run 'client health' on the voters: their disks may be full, slow or hanging")
+    }
+
+    /// How long something has been unanswered, if that is longer than a lease.
+    private func overdueSeconds(since start: Instant?) -> Int? {
+        guard let start, now - start > node.configuration.lock.leaseLength else { return nil }
+        return Int((now - start).seconds)
     }
 
     private var voters: Finding? {
@@ -180,6 +195,11 @@ struct HealthChecks {
     private var isDiskFull: Bool { node.scheduler.stealer.pressure?.isDiskFull == true }
 
     private var disk: Finding? {
+        if let seconds = overdueSeconds(since: node.pending.tickets.awaited?.since) {
+            return local(
+                .diskFailing, "has waited \(seconds) s for a write to its data directory",
+                "check that disk and what else uses it, or stop the daemon")
+        }
         guard isDiskFull || node.table.writes.refused != nil else { return nil }
         return local(
             .diskFailing, "can't write to its data directory: the disk is full or failing",

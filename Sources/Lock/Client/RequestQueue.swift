@@ -150,6 +150,9 @@ struct RequestQueue: Sendable {
 
     // MARK: Queries
 
+    /// When the request in flight was first sent.
+    var unansweredSince: Instant? { inFlight?.firstSent }
+
     /// When the request in flight times out.
     var resendDue: Instant? { inFlight?.resendAt }
 
