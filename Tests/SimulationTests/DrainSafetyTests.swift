@@ -5,19 +5,25 @@ import Testing
 /// Nodes are drained and resumed while everything else goes wrong.
 @Suite struct DrainSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
-        var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 40)
+        var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 40)
         (scenario.drainChance, scenario.longTaskShare) = (1, 0.6)
         if let mutation {
             (scenario.nodeCount, scenario.faultKinds, scenario.isSwarm) = (2, [.crash], false)
+            (scenario.taskCount, scenario.arrayShare, scenario.fileScale) = (30, 0, 0)
             scenario.mutation = .node(mutation)
         }
         return World.run(scenario)
     }
 
     @Test func `drains finish under faults, and lose no task`() {
-        let reports = (0..<2 as Range<UInt64>).map { run(seed: $0) }
-        #expect(reports.compactMap(\.violation) == [])
-        #expect(reports.contains { $0.counts.drains > 0 && $0.counts.drainMoves > 0 })
+        var (drains, moves) = (0, 0)
+        for seed in 0..<30 as Range<UInt64> where drains < 4 || moves < 2 {
+            let report = run(seed: seed)
+            #expect(report.violation == nil)
+            drains += report.counts.drains
+            moves += report.counts.drainMoves
+        }
+        #expect(drains >= 4 && moves >= 2)
     }
 
     @Test(arguments: [

@@ -48,7 +48,12 @@ struct HealthChecks {
     private var lockFinding: Finding? {
         if let loss = QuorumLoss(node.lock, node.membership) {
             let absent = members.filter { node.lock.voters.contains($0.id) && !$0.state.isInReach }
-            return finding(.noQuorum, absent, loss.description, "start the voters again")
+            return finding(.noQuorum, absent, loss.description, loss.remedy)
+        }
+        if let wait = WaitReport(node, at: now).lockWait, wait.kind == .recovery {
+            let left = wait.timeLeft.map { " (about \($0.secondsRoundedUp) s left)" } ?? ""
+            let remedy = wait.remedy ?? "wait: tasks then start by themselves"
+            return finding(.recovering, [], wait.reason + left, remedy)
         }
         guard !node.lock.holdsLease(at: now) else { return stalledLock }
         return local(
