@@ -116,13 +116,15 @@ extension FileCluster {
             ClusterHealth(of: rig.node, at: rig.now).findings.filter(\.isFailure).map(\.code)
         }
         rig.spaceAwaited = .raftLog
-        _ = rig.ask(.submit(TaskSpec(command: ["true"]), id: nil, ack: .copies(1)))
-        rig.run(for: .seconds(1))
+        _ = rig.ask(.submit(TaskSpec(command: ["true"]), id: FileCluster.task(1), ack: .copies(1)))
+        for _ in 0..<200 where !rig.node.scheduler.stealer.isAsking {
+            rig.run(for: .milliseconds(50))
+        }
+        try #require(rig.node.scheduler.stealer.isAsking)
         rig.step(.pressure(MachinePressure(memoryAvailableBytes: 1 << 30, isDiskFull: false)))
         var seen = [failures()]
         rig.run(for: rig.node.configuration.lock.leaseLength + .seconds(1))
         seen.append(failures())
-        rig.spaceAwaited = nil
         rig.finishWrites()
         rig.run(for: .seconds(2))
         #expect(seen + [failures()] == [[], [.lockStalled, .diskFailing], []])

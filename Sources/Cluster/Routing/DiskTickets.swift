@@ -21,7 +21,6 @@ struct DiskTickets: Sendable {
 
     private var owners: [PersistTicket: Owner] = [:]
     private var last = PersistTicket(0)
-    private var lastAnswered = PersistTicket(0)
     /// A write that the disk has not answered, and when it was first seen to be open.
     private(set) var awaited: (ticket: PersistTicket, since: Instant)?
 
@@ -34,13 +33,12 @@ struct DiskTickets: Sendable {
 
     /// Returns a ticket's owner, once.
     mutating func redeem(_ ticket: PersistTicket) -> Owner? {
-        lastAnswered = max(lastAnswered, ticket)
-        if let awaited, awaited.ticket <= lastAnswered { self.awaited = nil }
+        if awaited?.ticket == ticket { awaited = nil }
         return owners.removeValue(forKey: ticket)
     }
 
     /// Starts to time an open write, so that a disk that hangs shows; call it every few seconds.
     mutating func watch(at now: Instant) {
-        if awaited == nil, lastAnswered < last { awaited = (last, now) }
+        if awaited == nil { awaited = owners.keys.min().map { ($0, now) } }
     }
 }
