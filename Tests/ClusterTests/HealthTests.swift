@@ -109,7 +109,16 @@ extension FileCluster {
         #expect(try cluster.health(at: 2).findings.map(\.code) == [.noLease])
     }
 
-    @Test func `a disk that hangs shows, and so does the lock that waits for it`() throws {
+    @Test func `a lock that renews leases but grants nothing is a failure`() throws {
+        let cluster = try FileCluster(3, isReadable: true)
+        cluster.loses = { sender, _, packet in sender == 2 && packet.hasPrefix("lock request") }
+        cluster.submit(1, FileCluster.plain(on: 2))
+        cluster.run(for: .seconds(8))
+        let health = try cluster.health(at: 2)
+        #expect(health.findings.map(\.code) == [.lockStalled] && !health.canStartWork)
+    }
+
+    @Test func `a write that hangs for longer than a lease is a failure`() throws {
         var rig = try NodeRig()
         rig.run(for: .seconds(2))
         func failures() -> [ClusterHealth.Finding.Code] {
@@ -127,7 +136,7 @@ extension FileCluster {
         seen.append(failures())
         rig.finishWrites()
         rig.run(for: .seconds(2))
-        #expect(seen + [failures()] == [[], [.lockStalled, .diskFailing], []])
+        #expect(seen + [failures()] == [[], [.diskFailing], []])
     }
 
     @Test func `a node without a quorum is not ready, except just after its start`() throws {
