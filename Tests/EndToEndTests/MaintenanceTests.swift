@@ -1,5 +1,6 @@
 import Foundation
 import Glibc
+import SystemPackage
 import Testing
 
 /// What an operator sees of `nodes drain`, `nodes resume` and `health`.

@@ -69,7 +69,9 @@ struct Drain: Sendable {
     /// Whether `step` may have anything to do.
     var hasWork: Bool { current != nil || store.saved != nil || !store.isIdle }
 
-    /// Takes the next steps; call it after every event. A node that is not active only answers.
+    /// Takes the next steps; call it after every event.
+    ///
+    /// A node that is not active only answers.
     mutating func step(isActive: Bool, _ context: Context) -> [Action] {
         var actions = store.applyNext(wall: context.wall)
         if isActive {
