@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 
 /// `run`, `status` and `why` agree on why a task waits.
@@ -47,7 +48,7 @@ struct WaitReasonTests {
                     .script
                         + """
 
-                        await sh -c "client status busy | grep \"the node's lease expired\""
+                        await sh -c 'client status busy | grep "lease expired"'
                         await sh -c '\(recover) >recovered'
                         grep 'no task starts for [0-9]* s' recovered
                         await sh -c 'client status busy | grep -w running'

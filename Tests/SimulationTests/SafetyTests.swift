@@ -13,10 +13,10 @@ import Testing
         #expect(report.counts.events > 1_000)
     }
 
-    /// Only this profile has longer leases below three voters. The faults begin while they get shorter.
+    /// The profile `local` has one length of lease. Here some guards are slow to take the shorter one.
     @Test func `a fresh cluster keeps its promises while its leases are shortened`() {
         var scenario = Scenario(seed: 58, nodeCount: 4, taskCount: 20)
-        (scenario.profile, scenario.livenessLimit) = (.lan, .seconds(900))
+        (scenario.profile, scenario.livenessLimit, scenario.isSwarm) = (.lan, .seconds(900), false)
         #expect(World.run(scenario).violation == nil)
     }
 

@@ -5,8 +5,23 @@ import Model
 extension World {
     /// The daemon's lease ends at another time.
     func arm(_ machine: Machine, until deadline: Instant) {
+        if isSlowToShorten(machine), deadline < machine.guardian.deadline ?? deadline { return }
         machine.guardian.arm(until: deadline, at: now)
         watchGuard(of: machine)
+    }
+
+    /// A guard that has its deadline says so.
+    func confirmGuard(of machine: Machine, with answer: NodeEvent) {
+        guard machine.guardian.frozenUntil <= now, !isSlowToShorten(machine) else { return }
+        queue.insert(.tell(machine.index, life: machine.life, answer), at: now + 1_000_000)
+    }
+
+    /// Whether a guard takes no earlier deadline yet, as one in two does not for the first minute.
+    ///
+    /// Leases are shortened as soon as the cluster has formed. This makes that last into the incidents.
+    private func isSlowToShorten(_ machine: Machine) -> Bool {
+        !isStudy && faults.has(.guardfreeze) && scenario.profile != .local && now < 60_000_000_000
+            && (scenario.seed &+ UInt64(machine.index)) % 2 == 0
     }
 
     /// Whether a container can be made; without a guard it must not.

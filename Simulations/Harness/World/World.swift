@@ -285,10 +285,7 @@ package final class World {
         case .armGuard(let deadline):
             arm(machine, until: deadline)
         case .confirmGuard(let limit):
-            guard machine.guardian.frozenUntil <= now else { break }
-            queue.insert(
-                .tell(machine.index, life: machine.life, .guardConfirmed(limit)),
-                at: now + 1_000_000)
+            confirmGuard(of: machine, with: .guardConfirmed(limit))
         case .image(let command):
             perform(command, of: machine)
         case .blobs(let command):
