@@ -103,6 +103,8 @@ import Testing
             try described(await object(APIPaths.timeline, api), as: "Timeline")
             let history = try described(await object(APIPaths.history, api), as: "QueueHistory")
             try described((history["samples"] as? [Any])?.first, as: "QueueSample")
+            let why = try await api.ask(.GET, APIPaths.task(listed[0]) + "/why?stale=true")
+            expectEqual(try why.value([WhyView].self).first?.ahead?.hasPrefix("4 older"), true)
             let refused = [
                 ("/v1/tasks?before=1", "whole task ID"), ("/v1/tasks?kind=x", "array or task"),
                 ("/v1/tasks?search=" + String(repeating: "a+", count: 17), "at most 16 words"),

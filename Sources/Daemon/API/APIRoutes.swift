@@ -49,9 +49,7 @@ extension APIServer {
             try await server.submit(request)
         },
         APIRoute(.get, APIPaths.task("{id}"), .everyRole) { try await $0.status($1, $2) },
-        APIRoute(.get, APIPaths.task("{id}") + "/why", .everyRole) { server, _, id in
-            try await server.why(id)
-        },
+        APIRoute(.get, APIPaths.task("{id}") + "/why", .everyRole) { try await $0.why($1, $2) },
         APIRoute(.get, APIPaths.task("{id}") + "/stats", .readOwnTask) { server, _, id in
             try await server.stats(id)
         },

@@ -5,16 +5,16 @@ import Model
 
 /// The routes that say why work waits.
 extension APIServer {
-    func why(_ fragment: String) async throws -> Response {
+    /// A task's place in the queue takes a scan of the table, so this reads a copy of the node.
+    func why(_ request: Request, _ fragment: String) async throws -> Response {
         let subject = try await subject(fragment)
-        let views = try await driver.read { node in
-            let (task, now) = (subject.waiter(in: node), NodeDriver.now)
+        return try await scanningCopyOfNode(for: request) { node, now in
+            let task = subject.waiter(in: node)
             let waiting = WaitReport(node, at: now).wait(of: task).map(WaitView.init)
             return node.why(task, at: now).map {
                 WhyView(node: $0.name, reason: $0.reason, ahead: $0.ahead, waiting: waiting)
             }
         }
-        return try json(views)
     }
 
     /// Adds to the view of one task why it waits.

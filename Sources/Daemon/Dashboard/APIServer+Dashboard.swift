@@ -39,6 +39,23 @@ extension APIServer {
         Response(encodedJSON: try await sharedReplies.value(for: key, compute: encode), status: .ok)
     }
 
+    /// Answers from a copy of the whole node and its time, away from the node's thread.
+    ///
+    /// With `stale=true` equal requests share the reply, so it must not depend on the caller.
+    func scanningCopyOfNode<Reply: Encodable & SendableMetatype>(
+        for request: Request, _ reply: @escaping @Sendable (Node, Instant) -> Reply
+    ) async throws -> Response {
+        let encode = { @Sendable [scanner] in
+            try await scanner.run(on: { ($0, NodeDriver.now) }) {
+                try ByteBuffer(json: reply($0.0, $0.1))
+            }
+        }
+        if try request.uri.queryParameters.choice("stale", "true", or: "false") == true {
+            return try await shared("copy", request.uri.path, encode: encode)
+        }
+        return Response(encodedJSON: try await encode(), status: .ok)
+    }
+
     // MARK: Overview
 
     private func overview() async throws -> ByteBuffer {
