@@ -13,7 +13,7 @@ import Testing
         #expect(report.counts.events > 1_000)
     }
 
-    /// The profile `local` has one length of lease. Here some guards are slow to take the shorter one.
+    /// The profile `local` has one length of lease, so this takes `lan`, with guards that are slow to follow.
     @Test func `a fresh cluster keeps its promises while its leases are shortened`() {
         var scenario = Scenario(seed: 58, nodeCount: 4, taskCount: 20)
         (scenario.profile, scenario.livenessLimit, scenario.isSwarm) = (.lan, .seconds(900), false)
