@@ -5,7 +5,7 @@ import Testing
 
 /// The schemas of requests accept what the server accepts, and nothing else.
 @Suite(.timeLimit(.minutes(5))) struct RequestSchemaTests {
-    /// Each row is `TEMPLATE | ACCEPTED | REFUSED`. The values are JSON, and replace the template's `%`.
+    /// Each row is `TEMPLATE | ACCEPTED | REFUSED`, with JSON values that replace the template's `%`.
     ///
     /// A line that begins with a method starts the rows of a route, and may give a body around them.
     /// A template `?NAME` is a query parameter. `<N*TEXT>` repeats a text, and `<N,JSON>` a list's item.

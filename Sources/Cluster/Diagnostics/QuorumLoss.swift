@@ -21,7 +21,9 @@ struct QuorumLoss: CustomStringConvertible {
         "waiting for lock quorum (\(unreachable.count) of \(total) voters unreachable)"
     }
 
-    /// What an operator can do. Forcing a quorum while the voters run elsewhere makes two clusters.
+    /// What an operator can do.
+    ///
+    /// Forcing a quorum while the voters run elsewhere makes two clusters.
     var remedy: String {
         let (nodes, they) = unreachable.count == 1 ? ("node", "it is") : ("nodes", "they are")
         return "start or reconnect \(nodes) \(unreachable.joined(separator: ", ")); only if "

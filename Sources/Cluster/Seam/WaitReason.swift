@@ -52,7 +52,7 @@ package struct WaitReason: Hashable, Sendable {
         self.timeLeft = timeLeft
     }
 
-    /// Joins waits that must all end; the last one gives the kind. It is `nil` if there is none.
+    /// Joins waits that must all end, under the kind of the last one; `nil` if there is none.
     init?(allOf waits: [WaitReason?]) {
         let waits = waits.compactMap { $0 }
         guard let last = waits.last else { return nil }

@@ -5,7 +5,9 @@ import Hummingbird
 import Model
 import NIOCore
 
-/// One file of the dashboard's page. The files hold no data, so they need no login.
+/// One file of the dashboard's page.
+///
+/// The files hold no data, so they need no login.
 struct DashboardFile: Sendable {
     let name: String
     private let content: ByteBuffer
@@ -46,7 +48,9 @@ struct DashboardFile: Sendable {
         entityTag = "\"\(BlobDigest(hashing: bytes).hex.prefix(32))\""
     }
 
-    /// A file, or 304 if the browser has it. Browsers ask each time, so an upgrade shows at once.
+    /// A file, or 304 if the browser has it.
+    ///
+    /// Browsers ask each time, so an upgrade shows at once.
     static func response(for name: String, to request: Request) throws -> Response {
         guard let file = all[name] else { throw HTTPError(.notFound) }
         var headers: HTTPFields = [

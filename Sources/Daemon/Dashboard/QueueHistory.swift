@@ -18,10 +18,12 @@ final class QueueHistory: Sendable {
     /// The longest time that is kept, in seconds.
     static let rangeSecondsMax = 86_400
 
-    /// The driver samples every 2 s. The tiers reach back 16 minutes, 4 hours and 24 hours.
+    /// The last 16 minutes, 4 hours and 24 hours; the driver samples every 2 s.
     private let tiers = Mutex([2, 30, 180].map { Tier(intervalSeconds: $0) })
 
-    /// Adds a sample. Each interval keeps its peak, so that a short burst shows at every scale.
+    /// Adds a sample.
+    ///
+    /// Each interval keeps its peak, so that a short burst shows at every scale.
     func record(_ length: QueueLength, at now: WallTime) {
         tiers.withLock { tiers in
             for index in tiers.indices { QueueHistory.add(length, to: &tiers[index], at: now) }
