@@ -9,8 +9,8 @@ struct TopCommand: AsyncParsableCommand {
         commandName: "top", abstract: "Show a live overview of the cluster.",
         discussion: """
             Shows the cluster's health, the queue, the nodes, each submitter's share and the \
-            running tasks. Queued and running counts include array members. For each node, USE (█) \
-            is what its tasks use, RES (░) what they have reserved, and ALL what it offers; '-' \
+            running tasks. Queued and running counts include array members. For each node, USE \
+            is what its tasks use, RES what they have reserved, and ALL what it offers; '-' \
             means unknown.
 
             Press n, u or t to scroll through the nodes, users or tasks, o for the overview, and q \
