@@ -9,7 +9,8 @@ import Testing
     .timeLimit(.minutes(5)))
 struct MaintenanceTests {
     @Test func `a drain outlasts its client and its daemon, and health follows it`() async throws {
-        try await TestCluster.run(of: 1) { cluster in
+        // The task must outlive the restart, which a lease of a few seconds does not ensure.
+        try await TestCluster.run(of: 1, options: ["--profile", "lan"]) { cluster in
             let node = cluster.nodes[0]
             func expect(_ arguments: String..., code: Int32, _ text: String) async throws {
                 let result = try await node.client(arguments)

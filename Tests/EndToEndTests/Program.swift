@@ -21,7 +21,7 @@ enum Program {
     }
 
     /// The longest output that a test reads, in bytes.
-    static let outputSizeBytesMax = 4 << 20
+    static let outputSizeBytesMax = 8 << 20
 
     /// Runs a program of this package to its end as somebody who is not root.
     static func run(

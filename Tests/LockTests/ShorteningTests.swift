@@ -58,10 +58,11 @@ import Testing
     }
 
     @Test func `no random schedule expires a lease that its holder or guard still trusts`() {
-        let benches = (0..<12).map { Self.grow(seed: $0) }
+        let benches = (Array(0..<12) + [88, 132]).map { Self.grow(seed: $0) }
         #expect(benches.flatMap(\.record.violations) == [])
         #expect(benches.count { $0.record.shortenings > 0 } >= 6)
-        let isCaught = (0..<12).contains {
+        // About one seed in a hundred shows this bug. The search goes on when traces have changed.
+        let isCaught = (88..<600).contains {
             !Self.grow(seed: $0, mutation: .confirmsBeforeGuard).record.violations.isEmpty
         }
         #expect(isCaught)

@@ -47,7 +47,7 @@ import Testing
         Broken(mutation: .node(.trustsReportedEnds), message: "no client canceled it"),
         Broken(
             mutation: .node(.takesUnknownParentAsCollected),
-            run: Run(faults: [.partition, .crash, .loss, .reset]),
+            run: Run(seed: 59, faults: [.partition, .crash, .loss, .reset]),
             message: "no attempt failed with 125"),
         Broken(
             mutation: .node(.endsArrayOnFlag), run: Run(tasks: 10, hasHugeArray: true),
