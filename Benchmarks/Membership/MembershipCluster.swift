@@ -16,8 +16,11 @@ final class MembershipCluster {
     /// How long a change may take until it is given up, in seconds; shown as this long.
     static let patienceSeconds = 90.0
 
-    /// How many members join at once; hundreds on one machine would time out.
-    private static let joinersMax = 50
+    /// The limit on simultaneous joiners times members.
+    ///
+    /// Every member verifies every joiner, and here they all share one machine's CPU. With more work than
+    /// this at once, the seed replies so late that joiners give up.
+    private static let joinWorkMax = 1_600
 
     init(_ program: any MembershipProgram, of count: Int, in folder: String) {
         self.program = program
@@ -38,7 +41,7 @@ final class MembershipCluster {
 
     // MARK: Life
 
-    /// Founds the cluster, and has all others join it, `joinersMax` at once.
+    /// Founds the cluster, and has all others join it, as many at once as `joinWorkMax` allows.
     ///
     /// - Returns: The seconds from the start of their programs until every list is full.
     func form() async throws -> Double {
@@ -49,11 +52,17 @@ final class MembershipCluster {
         }
         let token = try await program.token(of: place(0))
         let begin = ContinuousClock.now
+        var joinerCount = 0
         for number in 1..<count {
-            try start(number, .joining(seed: seed, token: token))
-            if number % MembershipCluster.joinersMax == 0 {
+            if (joinerCount + 1) * number > MembershipCluster.joinWorkMax {
                 _ = try await secondsUntilFull(since: begin)
+                if let missing = running.first(where: { !ledger.isReady($0) }) {
+                    throw BenchFailure("\(program.name): n\(missing) did not join; stop other work")
+                }
+                joinerCount = 0
             }
+            try start(number, .joining(seed: seed, token: token))
+            joinerCount += 1
         }
         return try await secondsUntilFull(since: begin)
     }

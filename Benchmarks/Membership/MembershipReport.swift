@@ -7,6 +7,7 @@ struct MembershipAim {
     /// `nil` for what is shown for its own sake.
     ///
     /// The limits of times hold for 20 members and for 40; what lies between is held to the latter.
+    /// Larger clusters have limits only for counts.
     init?(_ name: String, nodes: Int) {
         let isSmall = nodes <= 20
         switch name {
@@ -29,6 +30,7 @@ struct MembershipAim {
         default: return nil
         }
         isCount = limit == 0
+        guard isCount || nodes <= 40 else { return nil }
     }
 }
 
