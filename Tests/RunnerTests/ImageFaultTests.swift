@@ -108,6 +108,13 @@ import Testing
         let error = try #require(
             await #expect(throws: ImageError.self) { try await store.unpack(image) })
         #expect(error.code == .noSpace)
+        // A child that another test spawns holds this process's open files until its exec, so the
+        // space of the removed file can come back a moment later.
+        while Files.names(in: "\(store.directory)/work").isEmpty,
+            let space = DiskSpace(of: store.directory), space.sizeBytes < space.totalSizeBytes / 2
+        {
+            try await Task.sleep(for: .milliseconds(10))
+        }
         #expect(store.isAtFault(for: error, unpacking: image) == (mebibytes == 3))
     }
 
