@@ -6,6 +6,8 @@ package struct OutputChecker: Sendable {
     /// What one attempt's node asked of its blob store, and what that answered.
     private struct Attempt {
         var hasRun = false
+        /// Whether its container disappeared, so that there was nothing to store.
+        var hasVanished = false
         /// When the outputs were asked for, while the answer is outstanding.
         var asked: Int64?
         /// Whether an answer took so long that the node may have gone on without it.
@@ -40,6 +42,9 @@ package struct OutputChecker: Sendable {
 
     /// An attempt's program has started.
     package mutating func ran(_ id: ContainerID) { attempts[id, default: Attempt()].hasRun = true }
+
+    /// An attempt's container has disappeared without an exit status.
+    package mutating func vanished(_ id: ContainerID) { attempts[id]?.hasVanished = true }
 
     /// A node has asked for an attempt's outputs to be stored.
     package mutating func asked(_ id: ContainerID, at time: Int64) {
@@ -102,13 +107,15 @@ package struct OutputChecker: Sendable {
     /// Whether the attempt has reported this outcome; any node can cancel a task or declare it lost.
     ///
     /// A daemon that died while storing may report only after its lease has expired. By then another
-    /// node can have asked the lock to close the canceled task.
+    /// node can have asked the lock to close the canceled task. A container can also vanish while it
+    /// is being canceled.
     private func isOwnOutcome(_ status: TaskStatus, of token: FencingToken) -> Bool {
-        switch status.state {
+        let attempt = attempts[ContainerID(task: status.id, token: token)]
+        return switch status.state {
         case .complete, .failed: true
         case .canceled:
             status.attempts.contains { $0.token == token && $0.phase == .canceled }
-                && attempts[ContainerID(task: status.id, token: token)]?.wasInterrupted != true
+                && attempt?.wasInterrupted != true && attempt?.hasVanished != true
         case .lost, .queued, .claimed, .running: false
         }
     }

@@ -30,7 +30,7 @@ extension World {
         switch command {
         case .drop(let trees): checkDrop(of: trees.map(\.digest), by: machine)
         case .storeOutputs(let id, let files):
-            checkStoring(of: id, on: machine)
+            checkStoring(of: id, hasFiles: files != nil, on: machine)
             if files != nil { delay += packingDelay() }
         case .snapshot: delay += packingDelay()
         case .fetch, .readLog: break

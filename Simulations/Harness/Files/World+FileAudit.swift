@@ -18,7 +18,9 @@ extension World {
         }
         checkAnswers()
         guard files.awaitsCleanup else { return }
-        let keptTime = isCollecting ? clients.shortestKeeping : .zero
+        // A task that is collected during a long grace period starts another one for its trees.
+        let mayCollect = isCollecting || blobTiming.unnamedGrace >= clients.shortestKeeping
+        let keptTime = mayCollect ? clients.shortestKeeping : .zero
         demand(within: keptTime + blobTiming.unnamedGrace + repairTime) {
             excessHistory ?? unneededTree
         }

@@ -64,10 +64,13 @@ extension World {
     }
 
     /// Outputs are stored after the program has ended, and before its folder is removed.
-    func checkStoring(of id: ContainerID, on machine: Machine) {
+    ///
+    /// A log alone needs only the container, since it is not in the writable layer.
+    func checkStoring(of id: ContainerID, hasFiles: Bool, on machine: Machine) {
         guard !isStudy else { return }
         outputChecker.asked(id, at: now)
-        guard let container = machine.runtime[id], container.hasLayer || outputChecker.wasStored(id)
+        guard let container = machine.runtime[id],
+            container.hasLayer || !hasFiles || outputChecker.wasStored(id)
         else {
             return checker.fail(
                 "\(machine.name) asked for the outputs of \(id) after its folder was removed",

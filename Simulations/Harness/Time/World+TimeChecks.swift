@@ -30,16 +30,19 @@ extension World {
         guard let due = spec.dueMinute else { return }
         let schedule = timed.schedules[number]
         var problem = timed.schedules[number].identify(task, due: due)
-        // A node that was frozen gets old clock readings, and so lags by up to the tolerance.
-        let lag = max(agreedLagMax, faults.has(.pause) ? .seconds(10) : .zero)
-        if due <= latestMinute(at: schedule.addAt, plus: .zero - slack - lag) {
+        if due <= latestMinute(at: schedule.addAt, plus: .zero - slack - agreedLagMax) {
             problem = "was due before the schedule was added"
         }
         if let problem { checker.fail("\(name(due, of: schedule)) \(problem)", at: now) }
     }
 
     /// How far a node's agreed time may be behind most clocks: its own may be, by the tolerance.
-    private var agreedLagMax: Duration { timed.wrongClocks.isEmpty ? .zero : .seconds(13) }
+    ///
+    /// A node that was frozen gets old clock readings, and so lags by up to the tolerance as well.
+    private var agreedLagMax: Duration {
+        guard timed.wrongClocks.isEmpty else { return .seconds(13) }
+        return faults.has(.pause) || faults.has(.freeze) ? .seconds(10) : .zero
+    }
 
     // MARK: Containers
 

@@ -103,6 +103,7 @@ extension World {
         trace.note("\(machine.name) \(id) runs no more", at: now)
         var exit: ExitStatus?
         if case .exited(let status)? = event { exit = status }
+        if case .vanished? = event { outputChecker.vanished(id) }
         checker.ended(id, exit: exit, because: machine.runtime[id]?.endCause, on: machine.name)
         if isStudy { log.ended(id, at: now) }
         clients.ended(id.task, exit: exit, at: now)

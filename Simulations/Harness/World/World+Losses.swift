@@ -38,6 +38,8 @@ extension World {
     /// A machine's disk is gone for good: it comes back as another node.
     func lose(_ machine: Machine) {
         let old = machine.key.id
+        // An older member holds back newer features wherever its leave message did not arrive.
+        if !machine.hasLeft || machine.isOlder { lostNodes.append(old) }
         lastLoss = now
         machine.disk.wipe()
         machine.backup = nil
@@ -51,8 +53,6 @@ extension World {
         machine.key = NodeKey(
             seed: random.boots.bytes(NodeKey.seedSizeBytes), scheme: scenario.scheme)
         machine.isKeyNew = true
-        // Nothing waits for a node that has left: nobody forgets it.
-        if !machine.hasLeft { lostNodes.append(old) }
         trace.note("\(machine.name) loses its disk", at: now)
     }
 
