@@ -103,6 +103,16 @@ import Testing
         #expect(cluster[0].warnings.contains { $0.contains("restart the daemon") } == (jump != 0))
     }
 
+    @Test func `the only voter goes by its own clock if it has no reading of its peer's`() throws {
+        let cluster = try FileCluster(2)
+        cluster.stop(1)
+        cluster.run(for: .seconds(30))
+        cluster.setClock(of: 0, ahead: 3_600)
+        cluster.submit(1, cluster.delayed(by: 600, on: 0))
+        cluster.run(for: .seconds(10))
+        #expect(cluster.hasStarted(1))
+    }
+
     @Test func `clocks are compared only while a task waits, and a cancel ends the wait`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         var count = 0
