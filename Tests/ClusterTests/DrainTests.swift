@@ -142,6 +142,14 @@ extension FileCluster {
         #expect(cluster.starts.isEmpty && cluster.state(1) == .canceled)
     }
 
+    @Test func `a lone node does not report that it copies files`() throws {
+        let cluster = try FileCluster(1)
+        let report = try #require(cluster.drain(0))
+        #expect(report.drain?.isComplete == false && report.step == nil)
+        cluster.run(for: .seconds(1))
+        #expect(cluster.drain(0, .status)?.drain?.isComplete == true)
+    }
+
     @Test func `a drain that the disk refuses changes nothing`() throws {
         var rig = try NodeRig()
         rig.run(for: .seconds(2))

@@ -37,7 +37,7 @@ package struct DrainReport: Hashable, Sendable {
 
     /// The drain; `nil` when the node takes work.
     package var drain: NodeDrain?
-    /// What the node waits for; `nil` unless it is draining.
+    /// What the node waits for; `nil` unless it is draining and has something to wait for.
     package var step: Step?
     /// The time until the deadline, zero after it; `nil` without one.
     package var timeLeft: Duration?

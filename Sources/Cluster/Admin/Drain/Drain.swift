@@ -222,7 +222,8 @@ struct Drain: Sendable {
         let unmovable = context.supervisor.claims(where: isUnmovable)
         report.unmovable = unmovable.prefix(DrainReport.unmovableMax).map(\.task)
         switch handover {
-        case .waiting, .files: report.step = claimsStep(context) ?? .files
+        case .waiting, .files:
+            report.step = claimsStep(context) ?? (context.trees.hasPeers ? .files : nil)
         case .taskTable: report.step = .taskTable
         case .over: report.step = claimsStep(context) ?? .leadership
         }
