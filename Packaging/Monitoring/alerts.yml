@@ -8,7 +8,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node reaches a majority of the voters, so no task starts.
-          remedy: Start the voters that are down. If they are lost for good, run 'daemon recover-lock' on one node.
+          remedy: Start the voters that are down. If they are permanently lost, run 'daemon recover-lock' on one node.
 
       - alert: MagpieQuorumAtRisk
         expr: max by (job) (magpie_quorum_margin) == 0 and max by (job) (magpie_voters) >= 3

@@ -44,7 +44,7 @@ struct WaitReasonTests {
             await cluster.nodes[0].kill()
             let recover = "daemon recover-lock --data-dir \(cluster.nodes[1].dataDirectory.path)"
             try await survivor.run(
-                Self.agree("quorum", "--ack 1", on: "lock quorum", "lost for good.*recover-lock")
+                Self.agree("quorum", "--ack 1", on: "lock quorum", "permanently lost.*recover-lock")
                     .script
                         + """
 

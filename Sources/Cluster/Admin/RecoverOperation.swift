@@ -71,7 +71,7 @@ struct RecoverOperation: Sendable {
             let when = left.map { "in \($0.secondsRoundedUp) s, when its lease has expired" }
             return
                 "\(subject) has had recent contact with a majority of the lock's voters; recover "
-                + "only if they are lost for good, and in that case try again "
+                + "only if they are permanently lost, and in that case try again "
                 + (when ?? "in a few minutes")
         case .silent(let node):
             return "node \(name(node)) is reachable, but has not confirmed that the lock may be "

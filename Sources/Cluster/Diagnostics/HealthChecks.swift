@@ -120,7 +120,7 @@ struct HealthChecks {
         }
         return finding(
             .nodeDead, dead, "\(subject(dead)) dead",
-            "start the daemon again; if the machine is gone for good, run 'client nodes evict "
+            "start the daemon again; if the machine will not return, run 'client nodes evict "
                 + "\(argument(dead))'")
     }
 

@@ -27,7 +27,8 @@ struct QuorumLoss: CustomStringConvertible {
     var remedy: String {
         let (nodes, they) = unreachable.count == 1 ? ("node", "it is") : ("nodes", "they are")
         return "start or reconnect \(nodes) \(unreachable.joined(separator: ", ")); only if "
-            + "\(they) lost for good and switched off, run 'daemon recover-lock' on a surviving node"
+            + "\(they) permanently lost and switched off, run 'daemon recover-lock' on a "
+            + "surviving node"
     }
 
     var wait: WaitReason { WaitReason(.noQuorum, description, remedy: remedy) }
