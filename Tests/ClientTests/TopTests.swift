@@ -86,6 +86,16 @@ struct TopTests {
         }
     }
 
+    @Test func `numbers in node names sort by value`() throws {
+        var snapshot = try Self.snapshot(nodeCount: 5)
+        for (index, name) in ["n10", "n2", "gpu1", "n1", "n9"].enumerated() {
+            snapshot.overview.nodes[index].name = name
+        }
+        let rows = TopPage(snapshot).allLines(width: 80).map(\.text)
+            .drop { !$0.hasPrefix("NODE") }.dropFirst().prefix(5)
+        #expect(rows.map { $0.prefix { $0 != " " } } == ["n9", "gpu1", "n1", "n2", "n10"])
+    }
+
     @Test func `keys scroll through all nodes, and stale data says so`() throws {
         var page = TopPage(try Self.snapshot(nodeCount: 200))
         let steps = [

@@ -28,8 +28,8 @@ struct TopTable {
         switch kind {
         case .nodes:
             let nodes = snapshot.overview.nodes.sorted {
-                (Self.status(of: $0).rank, $0.name, $0.id)
-                    < (Self.status(of: $1).rank, $1.name, $1.id)
+                let (first, second) = (Self.status(of: $0).rank, Self.status(of: $1).rank)
+                return first == second ? $0.precedes($1) : first < second
             }
             lines = Self.fit(width) { Self.table(of: nodes, barWidth: $0) }
             styles = nodes.map { Self.status(of: $0).style }

@@ -69,7 +69,7 @@ extension APIServer {
         func named(_ counts: [TaskState: Int]) -> [String: Int] {
             TaskState.allCases.reduce(into: [:]) { $0[$1.rawValue] = counts[$1] ?? 0 }
         }
-        let views = nodes.sorted { ($0.name, $0.id) < ($1.name, $1.id) }.map { node in
+        let views = nodes.map { node in
             var view = NodeView(node)
             view.used = uses[node.id].map(AmountView.init)
             return view
@@ -78,7 +78,7 @@ extension APIServer {
             json: OverviewView(
                 nowMilliseconds: NodeDriver.wallTime.milliseconds, node: name, tasks: named(tasks),
                 members: named(members), queued: length.queued, running: length.running,
-                nodes: views))
+                nodes: views.sorted { $0.precedes($1) }))
     }
 
     /// What each node's tasks use; nothing if this node is not a member.
