@@ -18,9 +18,9 @@ extension World {
         }
         checkAnswers()
         guard files.awaitsCleanup else { return }
+        var keptTime = isCollecting ? clients.shortestKeeping : .zero
         // A task that is collected during a long grace period starts another one for its trees.
-        let mayCollect = isCollecting || blobTiming.unnamedGrace >= clients.shortestKeeping
-        let keptTime = mayCollect ? clients.shortestKeeping : .zero
+        if blobTiming.unnamedGrace >= clients.retention { keptTime = clients.retention }
         demand(within: keptTime + blobTiming.unnamedGrace + repairTime) {
             excessHistory ?? unneededTree
         }
