@@ -5,6 +5,8 @@ import Testing
 @Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(3)))
 struct WaitReasonTests {
     /// Runs a task with the given options, and expects all of `words` from each of the three commands.
+    ///
+    /// The client must still be waiting then. It may exit later, if a longer script lets the task start.
     private static func agree(_ name: String, _ options: String, on words: String...)
         -> FileScenario
     {
@@ -13,12 +15,13 @@ struct WaitReasonTests {
             name,
             """
             client run --name \(name) \(options) true 2>errors &
-            trap "kill -9 $!" EXIT
+            trap "kill -9 $! || true" EXIT
             for words in \(patterns); do
                 await grep -q -e "$words" errors
                 client status \(name) | grep -e "$words"
                 client why \(name) | grep -e "$words"
             done
+            kill -0 $!
             """)
     }
 
