@@ -23,8 +23,8 @@ func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
 let package = Package(
     name: "magpie",
     dependencies: [
-        .package(url: "https://github.com/apple/swift-crypto", from: "4.5.0"),
-        .package(url: "https://github.com/jpsim/Yams", from: "6.0.0"),
+        .package(url: "https://github.com/apple/swift-crypto", exact: "4.5.2"),
+        .package(url: "https://github.com/jpsim/Yams", exact: "6.2.2"),
     ],
     targets: [
         .systemLibrary(name: "Zstd", path: "Core/Zstd"),
