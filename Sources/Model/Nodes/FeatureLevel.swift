@@ -14,8 +14,10 @@ package struct FeatureLevel: Hashable, Comparable, Sendable {
     package static let arrays = FeatureLevel(2)
     /// Schedules, delayed starts, and owners of image names.
     package static let schedules = FeatureLevel(3)
+    /// The messages and fields that are new in release 0.3.0.
+    package static let release3 = FeatureLevel(4)
     /// The level of this software.
-    package static let current = schedules
+    package static let current = release3
 
     /// Makes a level.
     package init(_ value: UInt32) {
