@@ -3,11 +3,10 @@
 # shellcheck source=Scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-# The commit that later versions must stay compatible with.
-released=a8f379f
-# The programs of a node at that commit.
+# The releases that later versions must stay compatible with, oldest first, and their commits.
 # shellcheck disable=SC2034
-released_programs=(daemon client magpie-launch magpie-guard)
+releases=(0.1.0 0.2.0)
+declare -A release_commits=([0.1.0]=a8f379f [0.2.0]=d7adfa5c)
 
 # Settings for the caller's own cluster must not reach a test's nodes.
 for variable in "${!MAGPIE_@}"; do
@@ -77,25 +76,37 @@ is_ready_or_gone() {
     grep -qs '^ready ' "$2" || ! kill -0 "$1"
 }
 
-# isolate ARGUMENT...: restarts the script, with its arguments, in new mount and network namespaces.
+# isolate ARGUMENT...: restarts the script, with its arguments, in new mount, network and UTS namespaces.
 # Its mounts end with it, and it can reach nothing but its own loopback.
 isolate() {
     [ "$(id -u)" -eq 0 ] || fail "namespaces and containers need root"
-    [ "${ISOLATED_PROCESS:-}" = $$ ] || ISOLATED_PROCESS=$$ exec unshare --mount --net "$0" "$@"
+    [ "${ISOLATED_PROCESS:-}" = $$ ] || ISOLATED_PROCESS=$$ exec unshare --mount --net --uts "$0" "$@"
     ip link set lo up
 }
 
-# Prints the path of a directory that holds the released commit's programs, built once and kept.
-build_released() {
-    local tree=$root/.build/released-$released
+# require_release VERSION: fails unless there is such a release.
+require_release() {
+    [[ -n $1 && -n ${release_commits[$1]:-} ]] || fail "'$1' is not a release; choose one of: ${releases[*]}"
+}
+
+# build_release VERSION PROGRAM...: prints the path of a directory that holds a release's programs of a node, and
+# those named. They are built once and kept.
+build_release() {
+    local commit=${release_commits[$1]} products=(daemon client magpie-launch magpie-guard "${@:2}")
+    local tree=$root/.build/released-$commit
     require_swift
     if [ ! -d "$tree" ]; then
-        git -C "$root" cat-file -e "$released^{commit}" ||
-            fail "this clone lacks commit $released; run: git fetch --unshallow"
+        git -C "$root" cat-file -e "$commit^{commit}" ||
+            fail "this clone lacks commit $commit; run: git fetch --unshallow"
         mkdir -p "$tree.new"
-        git -C "$root" archive "$released" | tar -x -C "$tree.new" || return
+        git -C "$root" archive "$commit" | tar -x -C "$tree.new" || return
         mv "$tree.new" "$tree"
     fi
-    "$tree/Scripts/build" "$@" >&2 || return
+    if [ "$1" != 0.1.0 ]; then
+        products+=(magpie-chunk)
+        # The scripts of 0.2.0 do not notice that the system's headers have changed.
+        precompiled=$tree/.build/standard-headers.pch precompile_headers || return
+    fi
+    "$tree/Scripts/build" "${products[@]}" >&2 || return
     swift build --package-path "$tree" -c release --show-bin-path
 }

@@ -4,7 +4,15 @@
 source "$(dirname "${BASH_SOURCE[0]}")/../../Scripts/harness.sh"
 
 api=127.0.0.1:8443
+# The volume of the recorded tasks. They store its path, so it is one that every machine has.
+shared=/var/local
 declare -A daemons
+
+# has VERSION: whether the release that the script deals with, `version`, has the features of that one.
+has() {
+    # shellcheck disable=SC2154
+    printf '%s\n' "$1" "$version" | sort --version-sort --check=quiet
+}
 
 # prepare PROGRAMS: makes the directory `work`, and directs `daemon` and `client` to the node `first`.
 prepare() {
@@ -13,7 +21,7 @@ prepare() {
     work=$(mktemp -d -t magpie-XXXXXX)
     end_with_script
     cd "$work" || exit
-    export MAGPIE_DATA_DIR=$work/first XDG_CONFIG_HOME=$work/config
+    export MAGPIE_DATA_DIR=$work/first XDG_CONFIG_HOME=$work/config XDG_CACHE_HOME=$work/cache
     mkdir nodes
 }
 
@@ -53,6 +61,7 @@ pretend_machine() {
     [ ! -e /sys/class/dmi/id/product_uuid ] || mount --bind /dev/null /sys/class/dmi/id/product_uuid
     [ -e /etc/machine-id ] || fail "this machine has no /etc/machine-id to mount over"
     mount --bind machine-id /etc/machine-id
+    mount -t tmpfs -o mode=1777 shared "$shared"
 }
 
 # Writes image.tar, a root file system whose /hello prints a line. It is tiny because it has no libc.
@@ -70,6 +79,22 @@ END
 # log_in TOKEN: logs the client in to the API of the node `first` over TCP.
 log_in() {
     client login "$api" --fingerprint "$(sed -n 's/^ready .* fingerprint=//p' first.log)" <<<"$1"
+}
+
+# as_user NAME ARGUMENT...: runs the client with the login that is kept in the folder NAME.
+as_user() {
+    XDG_CONFIG_HOME=$work/$1 MAGPIE_NODE=$api client "${@:2}"
+}
+
+# node_is CONDITION: whether the jq expression CONDITION holds for the node `first`.
+node_is() {
+    client nodes -o json | jq --exit-status ".[] | select(.name == \"first\") | if $1 then true else ., false end"
+}
+
+# Prints every file and link below the current directory, with its mode and its checksum or target.
+list_files() {
+    find . -mindepth 1 -printf '%p %M %l\n' | LC_ALL=C sort
+    find . -type f -print0 | LC_ALL=C sort -z | xargs -0 -r sha256sum
 }
 
 # task_is ID CONDITION: whether the jq expression CONDITION holds for the task.

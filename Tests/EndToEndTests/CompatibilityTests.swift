@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Today's programs against what the released version stored and offered (`Docs/Install.md`).
+/// Today's programs against what each release stored and offered (`Docs/Install.md`).
 ///
 /// The scripts in `Tests/Compatibility` do the work, since they must also run the released programs.
 @Suite(
@@ -10,60 +10,66 @@ import Testing
         if: FileManager.default.isExecutableFile(atPath: "/usr/bin/jq"),
         "the compatibility tests need jq"), .timeLimit(.minutes(10)))
 struct CompatibilityTests {
+    private static let releases = ["0.1.0", "0.2.0"]
+
     #if arch(x86_64)
         private static let canRunNodes = TestCluster.canRunContainers
     #else
         private static let canRunNodes = false
     #endif
 
-    @Test(.enabled(if: canRunNodes, "the stored node needs root and x86-64"))
-    func `a node's state from the released version opens whole`() async throws {
-        _ = try await output(of: "check-state")
+    @Test(.enabled(if: canRunNodes, "the stored node needs root and x86-64"), arguments: releases)
+    func `a node's state from a release opens whole, and its work goes on`(release: String)
+        async throws
+    {
+        _ = try await output(of: "check-state", release)
     }
 
     @Test func `every released command and option still exists`() async throws {
-        let missing = try await facts(of: "commands.txt", missingFrom: "describe-commands")
-        #expect(missing.isEmpty)
+        try await expectFacts(of: "commands.txt", from: "describe-commands")
     }
 
     @Test(.enabled(if: canRunNodes, "a real node with an image needs root and x86-64"))
     func `every released route, JSON key and environment variable still exists`() async throws {
-        let missing = try await facts(of: "node.txt", missingFrom: "describe-node")
-        #expect(missing.isEmpty)
+        try await expectFacts(of: "node.txt", from: "describe-node")
     }
 
-    @Test func `a study goes on from the runs that the released version stored`() async throws {
+    @Test(arguments: releases)
+    func `a study goes on from the runs that a release stored`(release: String) async throws {
         try await Checkout.withScratchDirectory { directory in
-            let stored = try String(contentsOfFile: released("runs.jsonl"), encoding: .utf8)
+            let stored = try String(contentsOfFile: path("runs.jsonl", release), encoding: .utf8)
             let runs = directory.appendingPathComponent("runs.jsonl")
             try Data(stored.utf8).write(to: runs)
             // The simulator refuses a file with a line that it cannot read.
             let result = try await Program.run(
-                "simulate", ["study", released("study.yaml"), "--out", directory.path])
+                "simulate", ["study", path("study.yaml", release), "--out", directory.path])
             #expect(result.code == 0, "\(result.errors)")
             #expect(try String(contentsOf: runs, encoding: .utf8).hasPrefix(stored))
         }
     }
 
-    private func released(_ name: String) -> String {
-        Checkout.path("Tests/Compatibility/Released/\(name)")
+    private func path(_ name: String, _ release: String) -> String {
+        Checkout.path("Tests/Compatibility/Released/\(release)/\(name)")
     }
 
-    private func output(of script: String) async throws -> String {
+    private func output(of script: String, _ arguments: String...) async throws -> String {
         let result = try await Program.run(
-            Checkout.path("Tests/Compatibility/\(script)"), [Program.folder.path])
+            Checkout.path("Tests/Compatibility/\(script)"), [Program.folder.path] + arguments)
         try #require(result.code == 0, "\(result.output)\(result.errors)")
         return result.output
     }
 
-    /// The recorded lines that a script does not print for today's programs.
-    private func facts(of file: String, missingFrom script: String) async throws -> [Substring] {
-        let recorded = try String(contentsOfFile: released(file), encoding: .utf8)
-            .split(separator: "\n")
-        try #require(!recorded.isEmpty)
+    /// Expects a script to print, for today's programs, every line that it printed for each release.
+    private func expectFacts(of file: String, from script: String) async throws {
         let lines = try await output(of: script).split(separator: "\n")
         // A key that was null is recorded without a type, and may have any type today.
         let today = Set(lines + lines.map { $0.split(separator: ": ")[0] })
-        return recorded.filter { !today.contains($0) }
+        for release in Self.releases {
+            let recorded = try String(contentsOfFile: path(file, release), encoding: .utf8)
+                .split(separator: "\n")
+            try #require(!recorded.isEmpty)
+            let missing = recorded.filter { !today.contains($0) }
+            #expect(missing.isEmpty, "release \(release)")
+        }
     }
 }
