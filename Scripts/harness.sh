@@ -8,10 +8,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 releases=(0.1.0 0.2.0)
 declare -A release_commits=([0.1.0]=a8f379f [0.2.0]=d7adfa5c)
 
-# Settings for the caller's own cluster must not reach a test's nodes.
-for variable in "${!MAGPIE_@}"; do
-    [ "$variable" = MAGPIE_SCRIPT ] || export -n "${variable?}"
-done
+forget_own_cluster
 
 failures=0
 

@@ -84,10 +84,12 @@ is_optimised() {
 
 # Precompiles the standard headers that the 500 C++ files of BoringSSL include, unless the last result is still valid.
 #
-# The flags are those that SwiftPM gives these files; clang rejects the result if they differ.
+# The flags are those that SwiftPM gives these files; clang rejects the result if they differ. Unless it is told
+# to, clang compares a system header with the result only when it needs that header's text, as an empty file never does.
 precompile_headers() {
     local clang=("$(toolchain)/clang" -x c++-header -std=c++17 -O2 -fPIC -fblocks) headers=${precompiled%.pch}.h
-    "${clang[@]}" -include-pch "$precompiled" -fsyntax-only /dev/null 2>/dev/null && return
+    "${clang[@]}" -include-pch "$precompiled" -Xclang -fmodules-validate-system-headers -fsyntax-only /dev/null \
+        2>/dev/null && return
     mkdir -p "${precompiled%/*}"
     printf '#include <%s>\n' algorithm array atomic functional iterator limits memory optional string_view \
         type_traits utility >"$headers"
@@ -124,14 +126,34 @@ run_tests() {
     env --default-signal "$1/magpiePackageTests.xctest" --testing-library swift-testing "${@:2}"
 }
 
-# phase NAME COMMAND: runs one step of a long script, and prints how long it took.
+# phase NAME COMMAND: runs one step of a long script, and prints how long it took. A failure ends the script.
 phase() {
+    try_phase "$@"
+    return "$phase_status"
+}
+
+# try_phase NAME COMMAND: the same, but the script goes on. The file MAGPIE_PHASE_TIMES remembers a failure.
+#
+# Do not call this as a condition, or before || or &&: bash would then ignore `set -e` inside COMMAND.
+try_phase() {
     local began=$SECONDS line
     echo "== $1"
-    attend "${@:2}"
+    phase_status=0
+    "${@:2}" &
+    wait $! || phase_status=$?
     printf -v line '%3d min %02d s  %s' $(((SECONDS - began) / 60)) $(((SECONDS - began) % 60)) "$1"
+    [ "$phase_status" -eq 0 ] || line+=": FAILED with exit code $phase_status"
     echo "== $line"
     [ -z "${MAGPIE_PHASE_TIMES:-}" ] || echo "$line" >>"$MAGPIE_PHASE_TIMES"
+}
+
+# Lists the phases that have failed, and fails if there are any.
+list_failed_phases() {
+    local failed
+    failed=$(sed -n 's/^ *[0-9]* min [0-9]* s\(.*: FAILED with exit code\)/\1/p' "$MAGPIE_PHASE_TIMES") || return
+    [ -n "$failed" ] || return 0
+    printf '== failed phases\n%s\n' "$failed"
+    return 1
 }
 
 fail() {
@@ -182,6 +204,17 @@ install_test_packages() {
     echo "NOT INSTALLED: ${missing[*]}. The tests that need them are skipped; see Docs/Dependencies.md." >&2
 }
 
+# Installs the same while a build runs, unless apt would also change headers, as when it upgrades the C library.
+install_beside_build() {
+    local missing as_root=() plan
+    mapfile -t missing < <(missing_packages "$@")
+    [[ ${#missing[@]} -gt 0 && $(id -u) -eq 0 ]] && command -v apt-get >/dev/null || return 0
+    # Downloading renews outdated lists, so that the plan is the one that apt will follow.
+    apt_install --download-only "${missing[@]}" 2>/dev/null || return 0
+    plan=$(apt-get install --simulate --no-install-recommends "${missing[@]}") || return 0
+    grep -qE '^Inst [^ ]*-dev[ :]' <<<"$plan" || install_test_packages "$@"
+}
+
 # Puts promtool into .build/tools, unless it is installed. Debian's package is only unpacked, since installing it would
 # start a server that listens on every address.
 fetch_promtool() {
@@ -223,6 +256,18 @@ install_packages() {
         echo "docker-registry is masked as a service; to undo that: systemctl unmask docker-registry"
     fi
     apt_install "${missing[@]}" || fail "apt-get could not install ${missing[*]}"
+}
+
+# Keeps the settings for the caller's own cluster from the daemons and clients that this script starts.
+forget_own_cluster() {
+    local variable
+    for variable in "${!MAGPIE_@}"; do
+        case $variable in
+            MAGPIE_SCRIPT | MAGPIE_TEST_* | MAGPIE_FUZZ_* | MAGPIE_*_SEEDS | MAGPIE_REWRITE) ;;
+            MAGPIE_TURNOVER_JOINS | MAGPIE_SCHEDULE_RUNS) ;;
+            *) export -n "${variable?}" ;;
+        esac
+    done
 }
 
 # Has this script end all that it has started, however it ends itself, and then call its `tidy_up`.

@@ -1,0 +1,71 @@
+import Foundation
+import Testing
+
+/// The functions in `Scripts/lib.sh` on which building and testing rest.
+@Suite(.timeLimit(.minutes(5))) struct ScriptTests {
+    @Test func `the precompiled headers are renewed when a system header changes, and only then`()
+        async throws
+    {
+        // Clang takes the directories in this variable for the system's.
+        let result = try await run(
+            """
+            mkdir include
+            export CPLUS_INCLUDE_PATH=$PWD/include
+            precompiled=$PWD/standard-headers.pch
+            for edition in 1 22; do
+                printf '#include_next <optional>\\n#define EDITION %s\\n' "$edition" >include/optional
+                precompile_headers
+                echo "static_assert(EDITION == $edition);" | "$(toolchain)/clang" -x c++ -std=c++17 \\
+                    -O2 -fPIC -fblocks -include-pch "$precompiled" -fsyntax-only -
+            done
+            touch -d @1 "$precompiled"
+            precompile_headers
+            stat -c %Y "$precompiled"
+            """)
+        #expect(result.code == 0 && result.output == "1\n", "\(result)")
+    }
+
+    @Test func `a phase stops at its first error, and the later phases still run`() async throws {
+        let result = try await run(
+            """
+            MAGPIE_PHASE_TIMES=$PWD/times
+            broken() { (exit 3); echo "went on"; }
+            try_phase first broken
+            try_phase second echo "second ran"
+            try_phase third false
+            list_failed_phases
+            """)
+        #expect(result.code == 1)
+        #expect(result.output.contains("second ran") && !result.output.contains("went on"))
+        let list = """
+            == failed phases
+              first: FAILED with exit code 3
+              third: FAILED with exit code 1
+
+            """
+        #expect(result.output.hasSuffix(list), "\(result)")
+    }
+
+    @Test func `a failed build ends the script`() async throws {
+        let result = try await run("phase build false; echo went on")
+        #expect(result.code == 1 && !result.output.contains("went on"))
+    }
+
+    @Test func `the settings of the caller's cluster reach no test`() async throws {
+        let result = try await run(
+            """
+            export MAGPIE_API=127.0.0.1:1 MAGPIE_DATA_DIR=own MAGPIE_TEST_RUNTIME=runc
+            forget_own_cluster
+            printenv MAGPIE_API MAGPIE_DATA_DIR MAGPIE_TEST_RUNTIME
+            """)
+        #expect(result.output == "runc\n")
+    }
+
+    /// Runs commands in an empty directory, as a script in `Scripts` would.
+    private func run(_ commands: String) async throws -> ProgramResult {
+        let start = #"set -euo pipefail; source "$0"; work=$(mktemp -d); cd "$work"; "#
+        let end = #"trap 'rm -r "$work"' EXIT; "#
+        return try await Program.run(
+            "/bin/bash", ["-c", start + end + commands, Checkout.path("Scripts/lib.sh")])
+    }
+}
