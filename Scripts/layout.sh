@@ -47,7 +47,8 @@ lay_out() {
     done
     ln -s ../lib/magpie/daemon ../lib/magpie/client "$directory/bin/"
     cat "$root/Packaging/NOTICE" "$root/LICENSE" >"$directory/share/doc/magpie/copyright"
-    chmod 644 "$directory/share/doc/magpie/copyright"
+    gzip -9n <"$root/CHANGELOG.md" >"$directory/share/doc/magpie/changelog.gz"
+    chmod 644 "$directory"/share/doc/magpie/*
     install -m 644 "$root"/Packaging/Monitoring/* "$directory/share/magpie/"
     lay_out_help "$programs" "$prefix" "$directory"
 

@@ -34,6 +34,16 @@ import Testing
         }
     }
 
+    @Test func `the changelog is installed`() async throws {
+        try await Checkout.withScratchDirectory { prefix in
+            try await install(in: prefix.path)
+            let file = "\(prefix.path)/share/doc/magpie/changelog.gz"
+            let changelog = try String(
+                contentsOfFile: Checkout.path("CHANGELOG.md"), encoding: .utf8)
+            #expect(try await run(["zcat", file], with: prefix).output == changelog)
+        }
+    }
+
     @Test func `another program named daemon is not overwritten`() async throws {
         try await Checkout.withScratchDirectory { prefix in
             let other = prefix.appendingPathComponent("bin/daemon")
