@@ -13,7 +13,7 @@ import Testing
             export CPLUS_INCLUDE_PATH=$PWD/include
             precompiled=$PWD/standard-headers.pch
             for edition in 1 22; do
-                printf '#include_next <optional>\\n#define EDITION %s\\n' "$edition" >include/optional
+                printf '#include_next <algorithm>\\n#define EDITION %s\\n' "$edition" >include/algorithm
                 precompile_headers
                 echo "static_assert(EDITION == $edition);" | "$(toolchain)/clang" -x c++ -std=c++17 \\
                     -O2 -fPIC -fblocks -include-pch "$precompiled" -fsyntax-only -
