@@ -66,11 +66,14 @@ import Testing
             let subject: String
             let level: String
         }
-        let result = try await Program.run("daemon", ["doctor", "-o", "json"])
+        let doctor = [
+            "doctor", "--data-dir", FileManager.default.temporaryDirectory.path + "/none",
+        ]
+        let result = try await Program.run("daemon", doctor + ["-o", "json"])
         let findings = try JSONDecoder().decode([Finding].self, from: Data(result.output.utf8))
         #expect(findings.contains { $0.subject == "cgroups" })
         #expect(result.code == (findings.contains { $0.level == "error" } ? 1 : 0))
-        let text = try await Program.run("daemon", ["doctor"])
+        let text = try await Program.run("daemon", doctor)
         #expect(text.code == result.code)
         #expect(text.output.split(separator: "\n").count == findings.count)
         if TestCluster.canRunContainers { #expect(result.code == 0, "\(text.output)") }

@@ -22,7 +22,8 @@ struct GPUTests {
         try writeSpec(["zero", "full"], in: folder)
         try Data("{".utf8).write(to: folder.appendingPathComponent("broken.json"))
         let options = ["--cdi-dir", folder.path, "--resource", "licence=1"]
-        let doctor = try await Program.run("daemon", ["doctor"] + options).output
+        let check = ["doctor", "--data-dir", folder.path + "/none"]
+        let doctor = try await Program.run("daemon", check + options).output
         #expect(doctor.contains("2 offered: example.com/gpu=0, example.com/gpu=1"), "\(doctor)")
         #expect(doctor.contains("skipped the CDI spec \(folder.path)/broken.json"))
         try await TestCluster.run(of: 1, options: options) { cluster in
