@@ -144,7 +144,8 @@ let package = Package(
         .target(
             name: "FileTrees",
             dependencies: [
-                "Model", "Zstd", "CShims", .product(name: "Crypto", package: "swift-crypto"),
+                "Model", "Secrets", "Zstd", "CShims",
+                .product(name: "Crypto", package: "swift-crypto"),
             ], swiftSettings: settings),
         .target(
             name: "Runner",

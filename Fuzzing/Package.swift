@@ -41,9 +41,13 @@ let package = Package(
         core("Raft", ["Model"]),
         core("Lock", ["Model", "Raft"]),
         core("Cluster", ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock"]),
+        .target(name: "Secrets", path: "Core/Secrets", swiftSettings: settings),
         core(
             "FileTrees",
-            ["Model", "Zstd", "CShims", .product(name: "Crypto", package: "swift-crypto")]),
+            [
+                "Model", "Secrets", "Zstd", "CShims",
+                .product(name: "Crypto", package: "swift-crypto"),
+            ]),
         core(
             "Runner",
             ["Model", "FileTrees", "Seccomp", "CShims", .product(name: "Yams", package: "Yams")]),
