@@ -27,9 +27,13 @@ package enum FileTreesDecoders {
             return frame.content
         },
         ByteDecoder("FileTrees.IgnoreFile", .unwritten) { bytes in
-            let file = IgnoreFile(bytes, depth: 0, isGit: true)
+            let lines = (IgnoreFile.lines(ofText: bytes) ?? []).map { $0[...] }
             let names = bytes.prefix(256).split { $0 == .slash || $0 == .newline }
-            if !names.isEmpty { _ = file.verdict(on: names, isFolder: true) }
+            guard !names.isEmpty else { return [] }
+            for file in [IgnoreFile(bytes, depth: 0), IgnoreFile(lines: lines, depth: 0)] {
+                _ = (file.verdict(on: names, isFolder: true), file.mayInclude(below: names))
+            }
+            _ = GitListing(bytes, ignoresCase: true).kind(of: names[...])
             return []
         },
         ByteDecoder("FileTrees.DownloadGlobs", .unwritten) { bytes in

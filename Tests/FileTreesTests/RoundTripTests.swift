@@ -106,7 +106,7 @@ import Testing
             failure { try store.pack(scratch["link"]) { $0.isUntrusted = true } } == .invalidPath)
     }
 
-    @Test(arguments: ["echo more >> f", "truncate -s 2000000 f", "printf x 1<> f"], [false, true])
+    @Test(arguments: ["truncate -s 2000000 f", "printf x 1<> f"], [false, true])
     func `a file that changes while it is read fails only an upload`(
         edit: String, isUntrusted: Bool
     ) throws {

@@ -10,6 +10,7 @@ struct TreeUpload: Sendable {
     let cache: UploadCache?
     /// How many nodes must store the tree, as in the submission.
     let ack: String?
+    let notices: UploadNotices
 
     /// How long packing runs before a second walk adds up the total; quick uploads are spared it.
     private static let measureDelay: Duration = .milliseconds(LiveLine.isAvailable ? 300 : 3_000)
@@ -66,15 +67,14 @@ struct TreeUpload: Sendable {
             var options = PackOptions()
             options.cache = cache
             options.presentBlobs = present
+            options.auditsLinks = true
             options.progress = { bar.update(doneBytes: $0.sizeBytes) }
             let result = try TreePacker.pack(sources, into: uploader, options: options)
             try uploader.finish()
             return result
         }
-        if reportsSkipped, let first = result.skipped.first {
-            let others = result.skippedCount > 1 ? " and \(result.skippedCount - 1) more" : ""
-            Output.error(
-                "client: skipped \(first)\(others): sockets, FIFOs and devices are not uploaded")
+        if reportsSkipped {
+            for line in notices.lines(about: result) { Output.error("client: \(line)") }
         }
         if result.tree.entryCount > 0 { try await api.store(result.tree) }
         return result.tree

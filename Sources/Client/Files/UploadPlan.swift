@@ -1,5 +1,6 @@
 import ControlAPI
 import FileTrees
+import Foundation
 import Glibc
 import Model
 
@@ -21,16 +22,22 @@ struct UploadPlan: Sendable {
         "python", "sh", "bash", "perl", "ruby", "node", "Rscript", "julia",
     ]
 
-    /// Checks the flags against the files in `folder`; reads no file's content.
+    /// Checks the flags against the files in `folder`; reads only ignore files and Git's own.
     ///
     /// - Throws: `InvalidInput` or `FileTreeError` for an upload that cannot work.
     init(_ files: FileArguments, for spec: SpecView, in folder: String = ".") throws {
         command = spec.command
-        if files.here { sources = [PackSource(path: folder, usesIgnoreRules: true)] }
+        if files.here {
+            sources = [PackSource(path: folder, usesIgnoreRules: true)]
+            sources[0].ignoreContext = IgnoreContext(
+                environment: ProcessInfo.processInfo.environment
+            ) { Output.error("client: \($0)") }
+        }
         for word in files.upload {
             let source = try UploadSource.parse(word, in: folder)
             if !sources.contains(source) { sources.append(source) }
         }
+        sources = try RepositoryUpload.completing(sources)
         if files.isGiven, !files.here,
             (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true
         {

@@ -7,7 +7,7 @@ import Model
 struct FileArguments: ParsableArguments {
     @Flag(
         help: ArgumentHelp(
-            "Send the current folder to /work, except what .gitignore and .magpieignore exclude. "
+            "Send the current folder to /work, except what Git ignores or .magpieignore excludes. "
                 + "New and changed files come back when the task ends."))
     var here = false
     @Option(

@@ -105,7 +105,9 @@ struct FileSubmission {
     private mutating func send(_ caches: UploadCacheFolder?) async throws -> FileTree? {
         cache = caches?.cache(for: plan.sources)
         defer { caches?.prune() }
-        return try await TreeUpload(api: api, sources: plan.sources, cache: cache, ack: plain.ack)
-            .run()
+        let upload = TreeUpload(
+            api: api, sources: plan.sources, cache: cache, ack: plain.ack,
+            notices: UploadNotices(for: plain.spec))
+        return try await upload.run()
     }
 }

@@ -49,6 +49,11 @@ final class BlobOutlet {
         try content.withUnsafeBytes { try put($0) }
     }
 
+    /// The digest that `put` would return.
+    func digest(of content: UnsafeRawBufferPointer) -> BlobDigest {
+        BlobDigest(hashing: codec.encode(content))
+    }
+
     /// Waits until the sink has every blob.
     func finish() throws {
         queue.sync {}

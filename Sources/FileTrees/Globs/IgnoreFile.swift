@@ -1,3 +1,5 @@
+import Secrets
+
 /// The rules of one file in the format of gitignore(5).
 struct IgnoreFile: Sendable {
     private struct Rule {
@@ -10,33 +12,57 @@ struct IgnoreFile: Sendable {
         let target: Target
         let isNegated: Bool
         let isForFolders: Bool
+
+        /// Whether it matches a path, which is relative to the folder of its file.
+        func matches(_ names: ArraySlice<ArraySlice<UInt8>>, isFolder: Bool) -> Bool {
+            guard isFolder || !isForFolders else { return false }
+            switch target {
+            case .name(let glob): return glob.matches(names[names.endIndex - 1])
+            case .path(let glob): return glob.matches(names)
+            }
+        }
     }
 
     private let rules: [Rule]
     /// How many names lead to the folder that the rules are relative to.
     private let depth: Int
-    /// Whether Git reads this file; such rules do not reach into a nested repository.
-    let isGit: Bool
 
     static let sizeBytesMax = 16 << 20
 
-    init(_ bytes: [UInt8], depth: Int, isGit: Bool) {
+    /// Reads a file as Git does.
+    init(_ bytes: [UInt8], depth: Int) {
         let text = bytes.dropFirst(bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0)
-        rules = text.split(separator: .newline).compactMap(Self.rule)
+        self.init(lines: text.split(separator: .newline), depth: depth)
+    }
+
+    init(lines: [ArraySlice<UInt8>], depth: Int) {
+        rules = lines.compactMap(Self.rule)
         self.depth = depth
-        self.isGit = isGit
+    }
+
+    /// The lines of a file that any editor has saved; `nil` if it is no text.
+    static func lines(ofText bytes: [UInt8]) -> [[UInt8]]? {
+        var reader = TextLineReader()
+        return try? reader.lines(in: bytes, isLast: true)
     }
 
     /// Whether the last matching rule ignores the path; `nil` if none matches.
     func verdict(on names: [ArraySlice<UInt8>], isFolder: Bool) -> Bool? {
-        let name = names[names.count - 1]
-        for rule in rules.reversed() where isFolder || !rule.isForFolders {
-            switch rule.target {
-            case .name(let glob): if glob.matches(name) { return !rule.isNegated }
-            case .path(let glob): if glob.matches(names[depth...]) { return !rule.isNegated }
-            }
+        let path = names[depth...]
+        return rules.last { $0.matches(path, isFolder: isFolder) }.map { !$0.isNegated }
+    }
+
+    /// Whether any rule ignores a folder, even one that a later rule takes back.
+    func hasRule(excludingFolder names: [ArraySlice<UInt8>]) -> Bool {
+        rules.contains { !$0.isNegated && $0.matches(names[depth...], isFolder: true) }
+    }
+
+    /// Whether a `!` rule could match something below a folder.
+    func mayInclude(below names: [ArraySlice<UInt8>]) -> Bool {
+        rules.contains { rule in
+            guard rule.isNegated, case .path(let glob) = rule.target else { return rule.isNegated }
+            return glob.mayMatch(below: Array(names[depth...]))
         }
-        return nil
     }
 
     /// Parses a line; malformed patterns match nothing, as in Git.
@@ -68,5 +94,15 @@ struct IgnoreFile: Sendable {
             isEscaped = !isEscaped && line[index] == .backslash
         }
         return line[..<end]
+    }
+}
+
+extension [IgnoreFile] {
+    /// The verdict of the last file that has one.
+    func verdict(on names: [ArraySlice<UInt8>], isFolder: Bool) -> Bool? {
+        for file in reversed() {
+            if let verdict = file.verdict(on: names, isFolder: isFolder) { return verdict }
+        }
+        return nil
     }
 }

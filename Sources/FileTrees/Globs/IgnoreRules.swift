@@ -1,99 +1,165 @@
 import Glibc
 
-/// The ignore rules in force in one folder: its own files, and those of the folders above it.
+/// What `--here` sends of one folder: `.magpieignore` decides first, and Git about the rest.
 struct IgnoreRules {
-    /// From the weakest to the strongest.
+    /// What is done with an entry.
+    enum Verdict {
+        case send
+        case skip
+        /// Send this folder only if something below it is sent.
+        case search
+    }
+
+    /// What is sent of the entries that no rule of `.magpieignore` matches.
+    private enum Rest {
+        case whatGitKeeps, everything, nothing
+    }
+
+    private let context: IgnoreContext?
+    /// The `.magpieignore` files, from the weakest to the strongest.
     private var files: [IgnoreFile] = []
-    /// The names that lead to this folder from where the rules start.
+    private var git: GitRules
+    private var rest = Rest.whatGitKeeps
+    /// The absolute path of the folder.
+    private var path: [UInt8]
+    /// The names that lead to it from where the rules start.
     private var names: [ArraySlice<UInt8>] = []
 
-    private static let gitName = Array(".git".utf8)[...]
+    private static let ownName = ".magpieignore"
 
-    /// The rules that the folders above `path` pass down, up to the root of its repository.
+    /// The rules in a folder, with those that are passed down from the top of its repository.
     ///
-    /// A folder that they ignore starts without rules, since it was asked for by name.
-    init(above path: String) throws(FileTreeError) {
-        guard let resolved = realpath(path, nil) else { throw .system("read", path) }
-        defer { free(resolved) }
-        let chain = Array(UnsafeRawBufferPointer(start: resolved, count: strlen(resolved)))
-            .split(separator: .slash)
-        func folder(_ depth: Int) -> [UInt8] {
-            chain[..<depth].flatMap { [.slash] + $0 } + [.slash]
+    /// Rules that exclude the folder itself are dropped, since it was asked for by name.
+    init(in folder: String, context: IgnoreContext?) throws(FileTreeError) {
+        guard let resolved = GitFolder.resolved(Array(folder.utf8)) else {
+            throw .system("read", folder)
         }
-        let top = OpenFile.workingDirectory
-        let rootDepth = (0...chain.count).last {
-            top.status(of: FileName(folder($0) + Self.gitName)) != nil
+        let chain = resolved.split(separator: .slash)
+        func parent(_ depth: Int) -> [UInt8] { chain[..<depth].flatMap { [.slash] + $0 } }
+        let topDepth = (0...chain.count).last { Self.has(.git, in: parent($0)) }
+        let answer = context?.answer(about: resolved, isTop: true, isInRepository: topDepth != nil)
+        self.context = context
+        path = parent(topDepth ?? chain.count)
+        git = GitRules(top: path, depth: 0, excludesPath: answer?.excludesPath)
+        let listing = answer?.listing
+        try load()
+        for name in chain[(topDepth ?? chain.count)...] {
+            if files.verdict(on: names + [name], isFolder: true) == true { files = [] }
+            move(into: name)
+            if rest == .nothing { rest = .whatGitKeeps }
+            if git.isIgnored, listing?.isEmpty != false { git.leaveRepository() }
+            try load()
         }
-        for depth in (rootDepth ?? chain.count)..<chain.count {
-            if let parent = top.openFolder(FileName(folder(depth))) {
-                try load(
-                    in: parent, path: String(decoding: folder(depth).dropLast(), as: UTF8.self))
-            }
-            if ignores(chain[depth], isFolder: true) { files = [] }
-            enter(chain[depth])
-        }
-    }
-
-    /// Moves into a subfolder, whose own files are then read with `load`.
-    mutating func enter(_ name: ArraySlice<UInt8>) {
-        names.append(name)
-    }
-
-    /// Adds the ignore files of the current folder.
-    mutating func load(in folder: OpenFile, path: @autoclosure () -> String) throws(FileTreeError) {
-        if folder.status(of: FileName(Self.gitName)) != nil {
-            files.removeAll { $0.isGit }
-            if let bytes = Self.excludes(ofRepository: folder) {
-                files.append(IgnoreFile(bytes, depth: names.count, isGit: true))
-            }
-        }
-        for (name, isGit) in [(".gitignore", true), (".magpieignore", false)] {
-            // Git does not follow a link to its ignore file.
-            guard let status = folder.status(of: FileName(name), follows: !isGit),
-                status.kind == .file
-            else { continue }
-            guard status.sizeBytes <= IgnoreFile.sizeBytesMax else {
-                throw FileTreeError(
-                    .limit,
-                    "\(FileTreeError.quoted("\(path())/\(name)")) is larger than the limit of "
-                        + "\(IgnoreFile.sizeBytesMax >> 20) MiB for an ignore file")
-            }
-            let file = folder.openFile(FileName(name), follows: !isGit)
-            guard let bytes = file?.read(count: Int(status.sizeBytes)) else {
-                throw .system("read", "\(path())/\(name)")
-            }
-            files.append(IgnoreFile(bytes, depth: names.count, isGit: isGit))
+        // An empty list would send nothing from a folder that Git ignores, or knows only by name.
+        if listing?.isEmpty == false { git.use(listing, depth: names.count) }
+        if git.isIgnored, rest == .whatGitKeeps {
+            context?.warn(
+                "Git ignores this folder, so only its tracked files are sent; to send all, use "
+                    + "--upload .")
         }
     }
 
-    /// Whether an entry of the current folder is left out.
-    mutating func ignores(_ name: ArraySlice<UInt8>, isFolder: Bool) -> Bool {
-        if name == Self.gitName { return true }
+    /// Moves into a subfolder that is sent or searched.
+    mutating func enter(_ name: ArraySlice<UInt8>) throws(FileTreeError) {
+        move(into: name)
+        // A folder with entries of the repository around it belongs to that one.
+        if rest == .whatGitKeeps, case let kind = git.listedKind(of: names), kind != .parent {
+            if Self.has(.git, in: path) {
+                let answer = context?.answer(about: path, isTop: false, isInRepository: true)
+                git = GitRules(top: path, depth: names.count, excludesPath: answer?.excludesPath)
+                git.use(answer?.listing, depth: names.count)
+            } else if kind == .entry {
+                // Git does not look into a submodule that has lost its `.git`.
+                git.use(nil, depth: names.count)
+            }
+        }
+        try load()
+    }
+
+    /// Decides about an entry of the current folder.
+    mutating func verdict(on name: ArraySlice<UInt8>, kind: TreeEntryKind?) -> Verdict {
+        if name.elementsEqual([UInt8].git) { return .skip }
         names.append(name)
         defer { names.removeLast() }
-        for file in files.reversed() {
-            if let verdict = file.verdict(on: names, isFolder: isFolder) { return verdict }
+        if let isIgnored = files.verdict(on: names, isFolder: kind == .folder) {
+            return isIgnored ? .skip : .send
         }
-        return false
+        if rest == .everything || (rest == .whatGitKeeps && git.keeps(names, kind: kind)) {
+            return .send
+        }
+        guard kind == .folder else { return .skip }
+        let mayInclude =
+            files.contains { $0.mayInclude(below: names) }
+            || Self.has(Array(Self.ownName.utf8), in: path + [.slash] + name)
+        return mayInclude ? .search : .skip
     }
 
-    /// Reads `info/exclude`; in worktrees and submodules `.git` is a file that says where to look.
-    private static func excludes(ofRepository folder: OpenFile) -> [UInt8]? {
-        func content(_ name: String, in folder: OpenFile) -> [UInt8]? {
-            guard let file = folder.openFile(FileName(name), follows: true),
-                let status = file.status, status.kind == .file
-            else { return nil }
-            return file.read(count: min(Int(status.sizeBytes), IgnoreFile.sizeBytesMax))
+    private mutating func move(into name: ArraySlice<UInt8>) {
+        names.append(name)
+        path += [.slash] + name
+        let isKept = rest == .whatGitKeeps && git.keeps(names, kind: .folder)
+        git.enter(names)
+        if files.verdict(on: names, isFolder: true) == false {
+            // After `/*`, the rule `!/src` only takes that back, and must not send `src/.env`.
+            let takesBack = files.contains { $0.hasRule(excludingFolder: names) }
+            if !(takesBack && isKept) { rest = .everything }
+        } else if rest == .whatGitKeeps, !isKept {
+            rest = .nothing
         }
-        func target(of name: String, after prefix: String, in folder: OpenFile) -> OpenFile? {
-            guard let line = content(name, in: folder)?.prefix(while: { $0 != .newline }),
-                line.starts(with: prefix.utf8)
-            else { return nil }
-            return folder.openFolder(FileName(line.dropFirst(prefix.utf8.count)), follows: true)
+    }
+
+    // MARK: Files
+
+    /// Adds the ignore files of the current folder.
+    private mutating func load() throws(FileTreeError) {
+        // Git does not follow a link to its ignore file.
+        if rest == .whatGitKeeps, let bytes = try content(of: ".gitignore", follows: false) {
+            if bytes.contains(0) {
+                context?.warn(
+                    "\(shown(".gitignore")) is not UTF-8, so Git cannot read its rules; save it as "
+                        + "UTF-8")
+            }
+            git.add(IgnoreFile(bytes, depth: names.count))
         }
-        guard let git = target(of: ".git", after: "gitdir: ", in: folder) else {
-            return content(".git/info/exclude", in: folder)
+        guard let bytes = try content(of: Self.ownName, follows: true) else { return }
+        guard let lines = IgnoreFile.lines(ofText: bytes) else {
+            throw FileTreeError(
+                .invalidPath, "\(shown(Self.ownName)) is not a text file; save it as UTF-8")
         }
-        return content("info/exclude", in: target(of: "commondir", after: "", in: git) ?? git)
+        let foreign = lines.firstIndex {
+            $0.first != UInt8(ascii: "#") && String(validating: $0, as: UTF8.self) == nil
+        }
+        if let foreign {
+            context?.warn(
+                "line \(foreign + 1) of \(shown(Self.ownName)) is not UTF-8, so it matches no name "
+                    + "that is; save the file as UTF-8")
+        }
+        files.append(IgnoreFile(lines: lines.map { $0[...] }, depth: names.count))
+    }
+
+    private func content(of name: String, follows: Bool) throws(FileTreeError) -> [UInt8]? {
+        let (top, local) = (OpenFile.workingDirectory, path + [.slash] + name.utf8)
+        let kind = top.status(of: FileName(local))?.kind
+        guard kind == .file || (kind == .link && follows) else { return nil }
+        guard let file = top.openFile(FileName(local), follows: follows), let status = file.status
+        else { throw .system("read", String(decoding: local, as: UTF8.self)) }
+        guard status.sizeBytes <= IgnoreFile.sizeBytesMax else {
+            throw FileTreeError(
+                .limit,
+                "\(shown(name)) is larger than the limit of "
+                    + "\(IgnoreFile.sizeBytesMax >> 20) MiB for an ignore file")
+        }
+        guard let bytes = file.read(count: Int(status.sizeBytes)) else {
+            throw .system("read", String(decoding: local, as: UTF8.self))
+        }
+        return bytes
+    }
+
+    private func shown(_ name: String) -> String {
+        FileTreeError.quoted(path + [.slash] + name.utf8)
+    }
+
+    private static func has(_ name: [UInt8], in folder: [UInt8]) -> Bool {
+        OpenFile.workingDirectory.rawStatus(of: FileName(folder + [.slash] + name)) != nil
     }
 }

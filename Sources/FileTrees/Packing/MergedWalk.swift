@@ -3,7 +3,7 @@ import Glibc
 /// Walks several sources as one tree, in the order of `TreePath`.
 ///
 /// Folders with the same destination are merged, folders that only lead to a destination are made up,
-/// and any other overlap of different files is a clash.
+/// and any other overlap of different files is a clash, unless one source outranks the others.
 final class MergedWalk {
     /// Sources whose destination is still ahead, the nearest last.
     private var waiting: [SourceWalker] = []
@@ -35,7 +35,7 @@ final class MergedWalk {
             if path == item.source.destination {
                 for parent in try missingParents(of: item) { _ = try offer(parent) }
             }
-            let descends = try offer(item)
+            let descends = try offer(item) && item.status.kind == .folder
             for walker in here { try walker.advance(descends: descends) }
         }
     }
@@ -56,13 +56,16 @@ final class MergedWalk {
         guard let winner = walkers.last?.current else { return nil }
         for walker in walkers.dropLast() {
             guard let other = walker.current else { continue }
+            if winner.source.outranksOthers, other.path != other.source.destination { continue }
             if other.status.kind == .folder, winner.status.kind == .folder { continue }
             let isSame = [false, true].contains { follows in
                 let status = other.folder.rawStatus(of: other.name, follows: follows)
                 return status?.st_dev == winner.device
                     && status.map { UInt64($0.st_ino) } == winner.status.inode
             }
-            guard isSame else { throw Self.clash(other, winner) }
+            guard isSame || other.folder.rawStatus(of: other.name) == nil else {
+                throw Self.clash(other, winner)
+            }
         }
         return winner
     }

@@ -8,6 +8,14 @@ package struct PackSource: Hashable, Sendable {
     package var destination: TreePath
     /// Whether `.gitignore` and `.magpieignore` apply below it, and `.git` is left out.
     package var usesIgnoreRules: Bool
+    /// Lets those rules ask Git and warn; without it they know only the ignore files of the folders.
+    package var ignoreContext: IgnoreContext?
+    /// Names directly in the folder that are left out.
+    var omittedNames: [[UInt8]] = []
+    /// Whether it replaces what the walk of another source finds at its destination.
+    var outranksOthers = false
+    /// What is sent as a file instead of the local entry.
+    var content: [UInt8]?
 
     /// Describes a source.
     package init(path: String, destination: TreePath = .root, usesIgnoreRules: Bool = false) {
@@ -43,8 +51,9 @@ package enum PackDecision: Comparable, Sendable {
 package struct PackOptions {
     /// Whether a task controls the source, which is then not followed if it is a link.
     ///
-    /// Files that change while they are read are packed as they were read, and those that vanish are
-    /// left out. Otherwise both are errors.
+    /// Files that change while they are read are packed as they were read. Otherwise that is an error,
+    /// unless the part that was read is still the same, as in a log; and what downloads keep in a user's
+    /// folder, their temporary files and `.magpie/replaced`, is left out.
     package var isUntrusted = false
     /// Which entries are packed.
     package var selection = PackSelection.all
@@ -58,6 +67,8 @@ package struct PackOptions {
     package var cache: UploadCache?
     /// Those of the cache's blobs that the receiver has.
     package var presentBlobs: Set<BlobDigest> = []
+    /// Whether the result lists `looseLinks`.
+    package var auditsLinks = false
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }
     /// Asked as often as `progress` is called, and for entries that are left out.
@@ -75,6 +86,12 @@ package struct PackResult: Sendable {
     package var skipped: [TreePath]
     /// How many of those there were.
     package var skippedCount: Int
+    /// The first files that were deleted between being listed and being read.
+    package var vanished: [TreePath]
+    /// How many of those there were.
+    package var vanishedCount: Int
+    /// The links whose targets are not in the tree, if the options ask for them.
+    package var looseLinks: [LooseLink]
     /// The size of the files that the cache supplied.
     package var reusedSizeBytes: UInt64
 }

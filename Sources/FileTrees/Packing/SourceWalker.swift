@@ -13,19 +13,22 @@ struct WalkItem {
     var source: PackSource
 
     /// The path by which the user knows it.
-    var localPath: String {
+    var localPath: String { String(decoding: localBytes, as: UTF8.self) }
+
+    var localBytes: [UInt8] {
         let below = path.bytes.dropFirst(source.destination.bytes.count).drop { $0 == .slash }
-        if below.isEmpty { return source.path }
-        let separator = source.path.utf8.last == .slash ? "" : "/"
-        return source.path + separator + String(decoding: below, as: UTF8.self)
+        let needsSlash = !below.isEmpty && source.path.utf8.last != .slash
+        return Array(source.path.utf8) + (needsSlash ? [.slash] : []) + below
     }
 
     /// Handles a failed system call: returns if the entry was removed or replaced and that is tolerated.
+    ///
+    /// The removal of an entry that the user did not name is always tolerated.
     func tolerateChange(_ isTolerated: Bool) throws(FileTreeError) {
         guard [ENOENT, ELOOP, ENOTDIR, ENXIO, EINVAL].contains(errno) else {
             throw .system("read", localPath)
         }
-        guard isTolerated else { throw .changed(localPath) }
+        guard isTolerated || (errno == ENOENT && !follows) else { throw .changed(localPath) }
     }
 }
 
@@ -39,11 +42,15 @@ final class SourceWalker {
         let folder: OpenFile
         var listing: FolderListing
         var rules: IgnoreRules?
+        /// Whether the folder was yielded; one that is searched is not, until something in it is found.
+        var isYielded: Bool
     }
 
     /// The entry that the walk is at; `nil` at the end.
     private(set) var current: WalkItem?
     private var levels: [Level] = []
+    /// The next entry, while the searched folders above it are yielded.
+    private var found: WalkItem?
     private let isUntrusted: Bool
 
     init(_ source: PackSource, isUntrusted: Bool) throws(FileTreeError) {
@@ -52,7 +59,10 @@ final class SourceWalker {
         guard let raw = folder.rawStatus(of: name, follows: !isUntrusted) else {
             throw .system("read", source.path)
         }
-        let status = FileStatus(raw)
+        var status = FileStatus(raw)
+        if let content = source.content {
+            (status.kind, status.mode, status.sizeBytes) = (.file, 0o644, UInt64(content.count))
+        }
         guard status.kind == .folder || (status.kind != nil && !source.destination.isRoot) else {
             let wanted = status.kind == nil ? "a regular file or a folder" : "a folder"
             throw FileTreeError(
@@ -65,52 +75,112 @@ final class SourceWalker {
 
     /// Moves to the next entry, which is inside the current one if `descends` and that is a folder.
     func advance(descends: Bool) throws(FileTreeError) {
-        if descends, let current, current.status.kind == .folder { try enter(current) }
-        current = nil
-        while current == nil, !levels.isEmpty {
+        if let current, current.status.kind == .folder {
+            if found == nil {
+                if descends { try enter(current, isYielded: true) }
+            } else if !descends, let index = levels.lastIndex(where: \.isYielded) {
+                levels.removeSubrange(index...)
+                found = nil
+            }
+        }
+        while found == nil, !levels.isEmpty {
             if let name = levels[levels.count - 1].listing.next() {
-                current = try item(named: name)
+                try visit(name)
             } else {
                 levels.removeLast()
             }
         }
+        if levels.last?.isYielded == false, let index = levels.firstIndex(where: { !$0.isYielded })
+        {
+            levels[index].isYielded = true
+            current = levels[index].item
+        } else {
+            current = found.take()
+        }
     }
 
-    private func enter(_ item: WalkItem) throws(FileTreeError) {
+    private func enter(_ item: WalkItem, isYielded: Bool) throws(FileTreeError) {
         let room = Int(TreeLimits.entryCountMax) - levels.reduce(0) { $0 + $1.listing.count }
         guard let folder = item.folder.openFolder(item.name, follows: item.follows),
             let listing = FolderListing(folder, countMax: room)
-        else { return try item.tolerateChange(isUntrusted) }
+        else {
+            guard !isYielded, errno == EACCES else { return try item.tolerateChange(isUntrusted) }
+            item.source.ignoreContext?.warn(
+                "cannot search \(FileTreeError.quoted(item.localPath)) for what a ! rule includes: "
+                    + "permission denied; if nothing in it is needed, add it to .magpieignore")
+            return
+        }
         guard listing.count <= room else {
             throw .tooManyEntries(max: TreeLimits.entryCountMax, at: item.localPath)
         }
         var rules = levels.last?.rules
-        rules?.enter(item.path.name[...])
+        try rules?.enter(item.path.name[...])
         if levels.isEmpty, item.source.usesIgnoreRules {
-            rules = try IgnoreRules(above: item.source.path)
+            rules = try IgnoreRules(in: item.source.path, context: item.source.ignoreContext)
         }
-        try rules?.load(in: folder, path: item.localPath)
-        levels.append(Level(item: item, folder: folder, listing: listing, rules: rules))
+        levels.append(
+            Level(item: item, folder: folder, listing: listing, rules: rules, isYielded: isYielded))
     }
 
-    /// An entry of the innermost folder; `nil` if it is ignored or has vanished.
-    private func item(named name: ArraySlice<UInt8>) throws(FileTreeError) -> WalkItem? {
+    /// Takes an entry of the innermost folder as the next one, starts to search it, or passes it.
+    private func visit(_ name: ArraySlice<UInt8>) throws(FileTreeError) {
         let last = levels.count - 1
         var item = levels[last].item
+        if last == 0, item.source.omittedNames.contains(Array(name)) { return }
+        if !isUntrusted, DownloadNames.isOurs(name, in: item) { return }
         item.path = item.path.appending(name)
         item.folder = levels[last].folder
         item.name = FileName(name)
         item.follows = false
         let raw = item.folder.rawStatus(of: item.name)
         let cause = errno
-        if let raw { (item.status, item.device) = (FileStatus(raw), raw.st_dev) }
-        let isFolder = raw != nil && item.status.kind == .folder
-        if levels[last].rules?.ignores(name, isFolder: isFolder) == true { return nil }
-        guard raw == nil else { return item }
-        errno = cause
-        try item.tolerateChange(isUntrusted)
-        return nil
+        // An editor that saves a file may bring it back, so the packer looks again.
+        item.status = raw.map { FileStatus($0) } ?? .vanished
+        item.device = raw?.st_dev ?? 0
+        let verdict = levels[last].rules?.verdict(on: name, kind: item.status.kind) ?? .send
+        if verdict == .skip { return }
+        if raw == nil {
+            errno = cause
+            try item.tolerateChange(isUntrusted)
+            if isUntrusted { return }
+        }
+        // A depth beyond the limit is refused when the folder is yielded.
+        let isSearched = verdict == .search || (!isUntrusted && DownloadNames.holdsOurs(item))
+        guard isSearched, levels.count <= TreeLimits.depthMax else { return found = item }
+        try enter(item, isYielded: false)
     }
+}
+
+/// The names that downloads use in a user's folder.
+private enum DownloadNames {
+    private static let folder = Array(".magpie".utf8)
+    private static let replaced = Array("replaced".utf8)
+    private static let temporaryPrefix = Array(".magpie-".utf8)
+    private static let temporarySuffix = Array(".tmp".utf8)
+
+    /// Whether an entry of a folder is `.magpie/replaced`, or a name of `FileName.temporary`.
+    static func isOurs(_ name: ArraySlice<UInt8>, in parent: WalkItem) -> Bool {
+        if name.elementsEqual(replaced) {
+            return GitFolder.resolved(parent.localBytes)?.split(separator: .slash).last
+                == folder[...]
+        }
+        guard name.starts(with: temporaryPrefix), name.suffix(4).elementsEqual(temporarySuffix)
+        else { return false }
+        let number = name.dropFirst(temporaryPrefix.count).dropLast(temporarySuffix.count)
+        return number.count > 7 && UInt64(String(decoding: number, as: UTF8.self), radix: 36) != nil
+    }
+
+    /// Whether a folder may be there only to hold `replaced`.
+    static func holdsOurs(_ item: WalkItem) -> Bool {
+        item.status.kind == .folder && item.path.name == folder
+            && item.folder.rawStatus(of: FileName(folder + [.slash] + replaced)) != nil
+    }
+}
+
+extension FileStatus {
+    /// Stands for an entry that was listed, and is gone.
+    fileprivate static let vanished = FileStatus(
+        kind: .file, mode: 0, sizeBytes: 0, modifiedNanoseconds: 0, changedNanoseconds: 0, inode: 0)
 }
 
 extension FileTreeError {

@@ -40,10 +40,12 @@ final class TreeBuilder {
     }
 
     /// Adds a piece of the latest file as a blob of its own.
-    func addBlob(_ content: UnsafeRawBufferPointer) throws {
+    @discardableResult
+    func addBlob(_ content: UnsafeRawBufferPointer) throws -> BlobDigest {
         let digest = try outlet.put(content)
         try add(
             Extent(blob: digest, blobSizeBytes: content.count, offset: 0, length: content.count))
+        return digest
     }
 
     /// Adds the whole content of the latest file to the open pack.

@@ -1,3 +1,4 @@
+import Glibc
 import Model
 
 /// Turns local files into the blobs of a tree.
@@ -12,11 +13,12 @@ package enum TreePacker {
         let outlet = BlobOutlet(sink)
         defer { outlet.abandon() }
         let builder = TreeBuilder(outlet: outlet, cache: options.cache)
-        let packer = EntryPacker(builder: builder, options: options)
+        let packer = EntryPacker(builder: builder, outlet: outlet, options: options)
         try walk.run(packer.add)
         return PackResult(
             tree: try builder.finish(), skipped: walk.skipped, skippedCount: walk.skippedCount,
-            reusedSizeBytes: packer.reusedSizeBytes)
+            vanished: packer.vanished, vanishedCount: packer.vanishedCount,
+            looseLinks: packer.links?.looseLinks ?? [], reusedSizeBytes: packer.reusedSizeBytes)
     }
 
     /// The totals that `pack` would reach, without reading any file; also finds clashes and limits.
@@ -32,8 +34,12 @@ package enum TreePacker {
 /// Reads each entry of a walk, or takes it from the cache.
 private final class EntryPacker {
     private(set) var reusedSizeBytes: UInt64 = 0
+    private(set) var vanished: [TreePath] = []
+    private(set) var vanishedCount = 0
+    private(set) var links: LinkAudit?
 
     private let builder: TreeBuilder
+    private let outlet: BlobOutlet
     private let splitter = FileSplitter()
     private let cache: StampReader?
     private let presentBlobs: Set<BlobDigest>
@@ -41,8 +47,12 @@ private final class EntryPacker {
     private let isUntrusted: Bool
     private var meter: ProgressMeter
 
-    init(builder: TreeBuilder, options: PackOptions) {
+    private static let vanishedCountMax = 20
+
+    init(builder: TreeBuilder, outlet: BlobOutlet, options: PackOptions) {
         self.builder = builder
+        self.outlet = outlet
+        links = options.auditsLinks ? LinkAudit() : nil
         cache =
             options.presentBlobs.isEmpty ? nil : options.cache.map { StampReader(path: $0.path) }
         presentBlobs = options.presentBlobs
@@ -60,14 +70,38 @@ private final class EntryPacker {
             try builder.add(entry)
         case .link:
             guard let target = item.folder.linkTarget(of: item.name) else {
-                return try item.tolerateChange(isUntrusted)
+                return try skip(item)
             }
             entry.linkTarget = target
             try builder.add(entry, status: item.status)
         case .file:
-            if try !reuse(item, as: entry) { try read(item, as: entry) }
+            if let content = item.source.content {
+                try write(content, as: entry)
+            } else if try !reuse(item, as: entry) {
+                try read(item, as: entry)
+            }
         }
+        links?.add(entry, from: item)
         try meter.add(entries: 1)
+    }
+
+    /// Handles an entry that could not be opened.
+    private func skip(_ item: WalkItem) throws(FileTreeError) {
+        try item.tolerateChange(isUntrusted)
+        if vanished.count < Self.vanishedCountMax { vanished.append(item.path) }
+        vanishedCount += 1
+    }
+
+    /// Adds a file without a stamp, since no local file has this content.
+    private func write(_ content: [UInt8], as entry: TreeEntry) throws {
+        try builder.add(entry)
+        try content.withUnsafeBytes { bytes in
+            for start in stride(from: 0, to: bytes.count, by: TreeLimits.contentSizeBytesMax) {
+                let piece = bytes[start...].prefix(TreeLimits.contentSizeBytesMax)
+                try builder.addBlob(UnsafeRawBufferPointer(rebasing: piece))
+            }
+        }
+        try meter.add(bytes: content.count)
     }
 
     private func reuse(_ item: WalkItem, as entry: TreeEntry) throws -> Bool {
@@ -89,29 +123,54 @@ private final class EntryPacker {
         return true
     }
 
-    /// Reads no more than the walk saw, so that a growing file ends and the limits hold.
+    /// Reads no more than the file had at first, so that a growing file ends and a task's limits hold.
     private func read(_ item: WalkItem, as entry: TreeEntry) throws {
         guard let file = item.folder.openFile(item.name, follows: item.follows) else {
-            return try item.tolerateChange(isUntrusted)
+            return try skip(item)
         }
-        guard file.status?.kind == .file else {
+        guard let opened = file.status, opened.kind == .file else {
             if isUntrusted { return }
             throw FileTreeError.changed(item.localPath)
         }
+        let status = isUntrusted ? item.status : opened
+        var entry = entry
+        (entry.mode, entry.modifiedNanoseconds) = (status.mode, status.modifiedNanoseconds)
         // An edit in the tick of the last one would leave the status as it is (Git's "racily clean").
-        let isReusable = FileClock.hasPassed(item.status.changedNanoseconds)
-        try builder.add(entry, status: item.status, isReusable: isReusable)
-        let sizeBytes = item.status.sizeBytes
+        let isReusable = FileClock.hasPassed(status.changedNanoseconds)
+        try builder.add(entry, status: status, isReusable: isReusable)
+        let sizeBytes = status.sizeBytes
+        var pieces: [Piece] = []
         let readBytes = try splitter.split(file, sizeBytes: sizeBytes, path: item.localPath) {
             if sizeBytes <= TreeBuilder.packedSizeBytesMax {
                 try builder.addToPack($0, path: item.path)
+                if !isUntrusted { pieces.append(.packed(Array($0))) }
             } else {
-                try builder.addBlob($0)
+                pieces.append(.blob(try builder.addBlob($0)))
             }
             try meter.add(bytes: $0.count)
         }
-        guard isUntrusted || (readBytes == sizeBytes && file.status == item.status) else {
-            throw FileTreeError.changed(item.localPath)
+        if isUntrusted || (readBytes == sizeBytes && file.status == status) { return }
+        guard readBytes == sizeBytes, try begins(file, with: pieces, sizeBytes: sizeBytes, item)
+        else { throw FileTreeError.changed(item.localPath) }
+    }
+
+    /// What was read of a file, in the form that costs least to keep.
+    private enum Piece: Equatable {
+        case packed([UInt8])
+        case blob(BlobDigest)
+    }
+
+    /// Reads a file again: its size does not tell one that was appended to from one that was rewritten.
+    private func begins(
+        _ file: OpenFile, with pieces: [Piece], sizeBytes: UInt64, _ item: WalkItem
+    ) throws -> Bool {
+        guard lseek(file.descriptor, 0, SEEK_SET) == 0 else { return false }
+        var again: [Piece] = []
+        _ = try splitter.split(file, sizeBytes: sizeBytes, path: item.localPath) {
+            let isPacked = sizeBytes <= TreeBuilder.packedSizeBytesMax
+            again.append(isPacked ? .packed(Array($0)) : .blob(outlet.digest(of: $0)))
+            try meter.add()
         }
+        return again == pieces
     }
 }

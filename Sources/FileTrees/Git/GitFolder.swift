@@ -1,0 +1,52 @@
+import Glibc
+
+/// The folder in which Git keeps the state of one working tree.
+struct GitFolder {
+    /// Absolute and without links.
+    let path: [UInt8]
+
+    /// The largest of Git's own text files that is read.
+    private static let textSizeBytesMax = 16 << 20
+
+    /// Follows a `.git`, which in worktrees and submodules is a file that says where to look.
+    init?(at entry: [UInt8]) {
+        var target = entry
+        if let text = Self.text(at: entry) {
+            let prefix = "gitdir: ".utf8
+            guard text.starts(with: prefix) else { return nil }
+            let folder = entry[..<(entry.lastIndex(of: .slash).map { $0 + 1 } ?? 0)]
+            target = Self.path(in: text.dropFirst(prefix.count), from: Array(folder) + [.dot])
+        }
+        guard let path = Self.resolved(target) else { return nil }
+        self.path = path
+    }
+
+    /// Where a linked worktree has its objects, branches and settings; `nil` for any other.
+    var commonPath: [UInt8]? {
+        Self.text(at: path + "/commondir".utf8).flatMap {
+            Self.resolved(Self.path(in: $0[...], from: path))
+        }
+    }
+
+    /// The content of a regular file; `nil` if there is none that can be read whole.
+    static func text(at path: [UInt8]) -> [UInt8]? {
+        guard let file = OpenFile.workingDirectory.openFile(FileName(path), follows: true),
+            let status = file.status, status.kind == .file, status.sizeBytes <= textSizeBytesMax
+        else { return nil }
+        return file.read(count: Int(status.sizeBytes))
+    }
+
+    /// The path that a line names, which may be relative to a folder.
+    static func path(in line: ArraySlice<UInt8>, from folder: [UInt8]) -> [UInt8] {
+        var line = line
+        while line.last == .newline || line.last == UInt8(ascii: "\r") { line.removeLast() }
+        return line.first == .slash ? Array(line) : folder + [.slash] + line
+    }
+
+    /// A path made absolute and free of links; `nil`, with `errno` set, if it leads nowhere.
+    static func resolved(_ path: [UInt8]) -> [UInt8]? {
+        guard let resolved = realpath(FileName(path).text, nil) else { return nil }
+        defer { free(resolved) }
+        return Array(UnsafeRawBufferPointer(start: resolved, count: strlen(resolved)))
+    }
+}

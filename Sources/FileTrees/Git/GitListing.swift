@@ -1,0 +1,47 @@
+/// The paths that `git ls-files` lists in a folder, and the folders that lead to them.
+struct GitListing: Sendable {
+    /// How a path is listed.
+    enum Kind {
+        /// By its own name: a file, a link, a submodule or a nested repository.
+        case entry
+        /// As a folder with entries of this repository.
+        case parent
+    }
+
+    private var kinds: [[UInt8]: Kind] = [:]
+    private let ignoresCase: Bool
+
+    /// Reads paths that each end with a NUL byte.
+    ///
+    /// With `ignoresCase`, the index may spell a name otherwise than the disk does.
+    init(_ output: [UInt8], ignoresCase: Bool) {
+        self.ignoresCase = ignoresCase
+        for line in output.split(separator: 0) {
+            var path = key(Array(line.last == .slash ? line.dropLast() : line))
+            // In a submodule that is not checked out, Git lists the folder itself.
+            guard path != [.dot] else { continue }
+            if kinds[path] == nil { kinds[path] = .entry }
+            while let end = path.lastIndex(of: .slash) {
+                path.removeSubrange(end...)
+                if kinds.updateValue(.parent, forKey: path) == .parent { break }
+            }
+        }
+    }
+
+    var isEmpty: Bool { kinds.isEmpty }
+
+    /// How a path is listed; `nil` if it is not.
+    func kind(of names: ArraySlice<ArraySlice<UInt8>>) -> Kind? {
+        var path: [UInt8] = []
+        for name in names {
+            if !path.isEmpty { path.append(.slash) }
+            path += name
+        }
+        return kinds[key(path)]
+    }
+
+    private func key(_ path: [UInt8]) -> [UInt8] {
+        guard ignoresCase else { return path }
+        return path.map { (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains($0) ? $0 | 32 : $0 }
+    }
+}

@@ -1,0 +1,202 @@
+/// Turns the upload of a `.git` into all that Git needs to answer in `/work` as it does locally.
+///
+/// Worktrees, submodules and shared clones keep their data in other folders, and name those by local
+/// paths. All such folders are sent inside the one `.git`, and the files that name them are sent with
+/// other content. No local file is changed.
+package struct RepositoryUpload {
+    /// A local folder that is sent, and the names in it that are not.
+    private struct Place {
+        let local: [UInt8]
+        let destination: TreePath
+        let omitted: [[UInt8]]
+    }
+
+    /// The destination of the `.git` that the user named.
+    private let home: TreePath
+    private var places: [Place] = []
+    private var sources: [PackSource] = []
+    /// The folders whose settings and alternates are rewritten already.
+    private var adapted: Set<[UInt8]> = []
+
+    /// Replaces each source that sends a `.git` under that name, and adds the repositories below it.
+    ///
+    /// - Throws: `FileTreeError` if a named `.git` leads nowhere, or the sources cannot be walked.
+    package static func completing(_ sources: [PackSource]) throws -> [PackSource] {
+        func isGit(_ source: PackSource) -> Bool {
+            source.destination.name == .git && source.path.split(separator: "/").last == ".git"
+        }
+        var result = sources.filter { !isGit($0) }
+        let named = sources.filter(isGit).sorted {
+            ($0.destination.parent, $0.path) < ($1.destination.parent, $1.path)
+        }
+        guard !named.isEmpty else { return sources }
+        let nested = try nestedRepositories(in: result)
+        var done: Set<TreePath> = []
+        for source in named where done.insert(source.destination).inserted {
+            guard let folder = GitFolder(at: Array(source.path.utf8)) else {
+                throw FileTreeError(
+                    .notFound,
+                    "\(FileTreeError.quoted(source.path)) does not lead to a Git repository; if "
+                        + "that was moved, run 'git worktree repair' in it")
+            }
+            var upload = RepositoryUpload(home: source.destination)
+            try upload.send(folder.path, to: source.destination)
+            try upload.add(folder)
+            for entry in nested where source.destination.parent.contains(entry.destination) {
+                // Git fails in such a folder locally, too.
+                guard let folder = GitFolder(at: entry.local),
+                    done.insert(entry.destination).inserted
+                else { continue }
+                let way = Self.way(from: entry.destination.parent, to: try upload.add(folder))
+                try upload.rewrite(
+                    entry.local, at: entry.destination, as: "gitdir: ".utf8 + way + [.newline])
+            }
+            result += upload.sources
+        }
+        return result
+    }
+
+    private init(home: TreePath) {
+        self.home = home
+    }
+
+    /// The `.git` entries of sent folders, except repositories that are sent whole anyway.
+    private static func nestedRepositories(in sources: [PackSource]) throws -> [Place] {
+        var found: [Place] = []
+        try MergedWalk(sources, isUntrusted: false).run { item in
+            guard item.status.kind == .folder, item.path.name != .git else { return false }
+            let local = item.localBytes + [.slash] + [UInt8].git
+            if let status = OpenFile.workingDirectory.status(of: FileName(local)),
+                status.kind != .folder || item.source.usesIgnoreRules
+            {
+                let destination = item.path.appending([UInt8].git[...])
+                found.append(Place(local: local, destination: destination, omitted: []))
+            }
+            return true
+        }
+        return found
+    }
+
+    // MARK: Folders
+
+    /// Sends a working tree's folder with all that it refers to, and returns its destination.
+    @discardableResult
+    private mutating func add(_ folder: GitFolder) throws -> TreePath {
+        let destination = try place(folder.path)
+        try adapt(folder.path, at: destination)
+        guard let common = folder.commonPath else { return destination }
+        // These belong to other working trees.
+        let shared = try place(common, omitting: ["modules", "worktrees"])
+        try adapt(common, at: shared)
+        try rewrite(
+            folder.path + "/commondir".utf8,
+            at: destination.appending(Array("commondir".utf8)[...]),
+            as: Self.way(from: destination, to: shared) + [.newline])
+        return destination
+    }
+
+    /// Where a local folder is in the tree; sends it if it is not there yet.
+    private mutating func place(_ local: [UInt8], omitting names: [String] = []) throws -> TreePath
+    {
+        for place in places where (local + [.slash]).starts(with: place.local + [.slash]) {
+            let rest = local.dropFirst(place.local.count).split(separator: .slash)
+            if let first = rest.first, place.omitted.contains(Array(first)) { continue }
+            return rest.reduce(place.destination) { $0.appending($1) }
+        }
+        let destination = home.appending(Array("magpie-\(places.count)".utf8)[...])
+        try send(local, to: destination, omitting: names.map { Array($0.utf8) })
+        return destination
+    }
+
+    private mutating func send(
+        _ local: [UInt8], to destination: TreePath, omitting names: [[UInt8]] = []
+    ) throws {
+        places.append(Place(local: local, destination: destination, omitted: names))
+        var source = PackSource(path: try Self.text(local), destination: destination)
+        source.omittedNames = names
+        source.outranksOthers = true
+        sources.append(source)
+    }
+
+    // MARK: Files that name local paths
+
+    private mutating func adapt(_ folder: [UInt8], at destination: TreePath) throws {
+        guard adapted.insert(folder).inserted else { return }
+        for name in ["config", "config.worktree"].map({ Array($0.utf8) }) {
+            let local = folder + [.slash] + name
+            guard let text = GitFolder.text(at: local) else { continue }
+            let rest = Self.withoutWorkingTree(text)
+            if rest != text { try rewrite(local, at: destination.appending(name[...]), as: rest) }
+        }
+        let objects = Array("objects".utf8)
+        try addAlternates(of: folder + [.slash] + objects, at: destination.appending(objects[...]))
+    }
+
+    /// Sends the stores from which a store of objects borrows.
+    private mutating func addAlternates(of objects: [UInt8], at destination: TreePath) throws {
+        let name = Array("info/alternates".utf8)
+        let local = objects + [.slash] + name
+        guard adapted.insert(objects).inserted, let text = GitFolder.text(at: local) else { return }
+        var lines: [UInt8] = []
+        for line in text.split(separator: .newline) {
+            guard let other = GitFolder.resolved(GitFolder.path(in: line, from: objects)) else {
+                lines += line + [.newline]
+                continue
+            }
+            let place = try place(other)
+            try addAlternates(of: other, at: place)
+            lines += Self.way(from: destination, to: place) + [.newline]
+        }
+        try rewrite(local, at: destination.appending(name[...]), as: lines)
+    }
+
+    private mutating func rewrite(
+        _ local: [UInt8], at destination: TreePath, as content: [UInt8]
+    ) throws {
+        var source = PackSource(path: try Self.text(local), destination: destination)
+        source.content = content
+        source.outranksOthers = true
+        sources.append(source)
+    }
+
+    /// Settings without `core.worktree`; Git then takes the folder in which it found `.git`.
+    private static func withoutWorkingTree(_ settings: [UInt8]) -> [UInt8] {
+        var isInCore = false
+        let lines = settings.split(separator: .newline, omittingEmptySubsequences: false).filter {
+            let line = String(decoding: $0, as: UTF8.self).lowercased().filter { !$0.isWhitespace }
+            if line.hasPrefix("[") { isInCore = line.hasPrefix("[core]") }
+            return !(isInCore && line.hasPrefix("worktree="))
+        }
+        return Array(lines.joined(separator: [.newline]))
+    }
+
+    /// The relative path from a folder of the tree to another.
+    private static func way(from folder: TreePath, to target: TreePath) -> [UInt8] {
+        let shared = zip(folder.names, target.names).prefix { $0 == $1 }.count
+        let up = folder.names.dropFirst(shared).map { _ -> ArraySlice<UInt8> in [.dot, .dot] }
+        let names = up + target.names.dropFirst(shared)
+        return names.isEmpty ? [.dot] : Array(names.joined(separator: [.slash]))
+    }
+
+    private static func text(_ path: [UInt8]) throws(FileTreeError) -> String {
+        guard let text = String(validating: path, as: UTF8.self) else {
+            throw FileTreeError(
+                .invalidPath,
+                "cannot send the repository \(FileTreeError.quoted(path)): its path is not UTF-8; "
+                    + "rename its folder")
+        }
+        return text
+    }
+}
+
+extension [UInt8] {
+    /// The name `.git`.
+    static let git = Array(".git".utf8)
+}
+
+extension FileTreeError {
+    /// A path of any bytes, as `quoted` shows a name.
+    static func quoted(_ path: [UInt8]) -> String {
+        quoted(String(decoding: path, as: UTF8.self))
+    }
+}

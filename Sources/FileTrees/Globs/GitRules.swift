@@ -1,0 +1,60 @@
+/// What Git keeps in one folder: by its own list if there is one, and otherwise by its ignore files.
+///
+/// Git lists neither folders nor special files, so the ignore files always decide about those.
+struct GitRules {
+    /// From the weakest to the strongest.
+    private var files: [IgnoreFile] = []
+    private var userFile: IgnoreFile?
+    /// Git's list, and how many names lead to the folder that it is relative to.
+    private var listing: (paths: GitListing, depth: Int)?
+    /// Whether a rule matches this folder or one above it, so that only tracked files are kept.
+    private(set) var isIgnored = false
+
+    /// Starts at the top of a working tree, to which `depth` names lead.
+    init(top: [UInt8], depth: Int, excludesPath: [UInt8]?) {
+        func file(_ path: [UInt8]?) -> IgnoreFile? {
+            path.flatMap(GitFolder.text).map { IgnoreFile($0, depth: depth) }
+        }
+        let folder = GitFolder(at: top + [.slash] + [UInt8].git)
+        userFile = file(excludesPath.map { GitFolder.path(in: $0[...], from: top) })
+        let own = file(folder.map { ($0.commonPath ?? $0.path) + "/info/exclude".utf8 })
+        files = [userFile, own].compactMap { $0 }
+    }
+
+    /// Adds the `.gitignore` of the current folder.
+    mutating func add(_ file: IgnoreFile) {
+        files.append(file)
+    }
+
+    /// Goes by a list of the current folder from here on, or by none.
+    mutating func use(_ paths: GitListing?, depth: Int) {
+        listing = paths.map { ($0, depth) }
+    }
+
+    /// Moves into the folder at these names.
+    mutating func enter(_ names: [ArraySlice<UInt8>]) {
+        isIgnored = ignores(names, isFolder: true)
+    }
+
+    /// Drops the rules of the repository around the current folder.
+    mutating func leaveRepository() {
+        files = userFile.map { [$0] } ?? []
+        isIgnored = false
+    }
+
+    /// How Git lists a path; `nil` if it does not, or gave no list.
+    func listedKind(of names: [ArraySlice<UInt8>]) -> GitListing.Kind? {
+        listing.flatMap { $0.paths.kind(of: names[$0.depth...]) }
+    }
+
+    /// Whether an entry of the current folder is kept.
+    func keeps(_ names: [ArraySlice<UInt8>], kind: TreeEntryKind?) -> Bool {
+        if listedKind(of: names) != nil { return true }
+        if listing != nil, kind == .file || kind == .link { return false }
+        return !ignores(names, isFolder: kind == .folder)
+    }
+
+    private func ignores(_ names: [ArraySlice<UInt8>], isFolder: Bool) -> Bool {
+        isIgnored || files.verdict(on: names, isFolder: isFolder) == true
+    }
+}

@@ -1,0 +1,61 @@
+import Glibc
+import Model
+
+/// A link that leads somewhere on this machine, but to nothing that the tree has.
+package struct LooseLink: Hashable, Sendable {
+    /// Its path on this machine.
+    package let localPath: String
+    /// Its path in the tree.
+    package let path: TreePath
+    /// Where it points.
+    package let target: String
+}
+
+/// Finds the links of a tree whose targets are not in it.
+struct LinkAudit {
+    /// The hashes of all paths; a collision only costs a warning.
+    private var paths: Set<UInt64> = []
+    private var linkPaths: Set<UInt64> = []
+    private var links: [(path: TreePath, local: [UInt8], target: [UInt8])] = []
+
+    /// Further links are not checked.
+    private static let linkCountMax = 100_000
+
+    /// Notes an entry of the tree.
+    mutating func add(_ entry: TreeEntry, from item: WalkItem) {
+        paths.insert(entry.path.stableHash)
+        guard entry.kind == .link else { return }
+        linkPaths.insert(entry.path.stableHash)
+        if links.count < Self.linkCountMax {
+            links.append((entry.path, item.localBytes, entry.linkTarget))
+        }
+    }
+
+    /// The result, once all entries are added.
+    var looseLinks: [LooseLink] {
+        links.filter {
+            !isInTree($0.target, from: $0.path.parent) && access(FileName($0.local).text, F_OK) == 0
+        }.map {
+            LooseLink(
+                localPath: String(decoding: $0.local, as: UTF8.self), path: $0.path,
+                target: String(decoding: $0.target, as: UTF8.self))
+        }
+    }
+
+    private func isInTree(_ target: [UInt8], from folder: TreePath) -> Bool {
+        guard target.first != .slash else { return false }
+        var path = folder
+        for name in target.split(separator: .slash) where name != [.dot] {
+            if name == [.dot, .dot] {
+                guard !path.isRoot else { return false }
+                path = path.parent
+                continue
+            }
+            path = path.appending(name)
+            guard paths.contains(path.stableHash) else { return false }
+            // That link is judged on its own.
+            if linkPaths.contains(path.stableHash) { return true }
+        }
+        return true
+    }
+}
