@@ -85,9 +85,11 @@ import Testing
         return Set(list.split(separator: "\0").map { String($0.dropFirst(2)) })
     }
 
-    private static let seedCount: UInt64 = getenv("MAGPIE_TEST_THOROUGH") == nil ? 5 : 30
+    /// The seeds 7, 16 and 29 have names that differ only in case.
+    private static let seeds: [UInt64] =
+        getenv("MAGPIE_TEST_THOROUGH") == nil ? [1, 2, 7, 16, 29] : Array(1...30)
 
-    @Test(arguments: 1...seedCount)
+    @Test(arguments: seeds)
     func `generated repositories are sent as Git lists them`(seed: UInt64) throws {
         var random = Generator(seed: seed)
         try git.shell(
@@ -156,6 +158,17 @@ import Testing
         try git.shell("mv r/.git apart")
         let variables = ["GIT_DIR": git.scratch["apart"], "GIT_WORK_TREE": git.scratch["r"]]
         #expect(try sent("r", variables) == "a.o d/ d/b.o d/c n/ n/t.o")
+    }
+
+    @Test func `on a disk that ignores case, a tracked file is sent however it is spelled`() throws
+    {
+        // The link makes the disk look like one.
+        try git.shell(
+            """
+            repo r; cd r; touch Name; save; git config core.ignoreCase true; mv Name name
+            ln -s .git .GIT
+            """)
+        #expect(try sent("r") == "name")
     }
 
     @Test func `the settings of a repository start no program`() throws {

@@ -34,10 +34,11 @@ package final class IgnoreContext: Hashable, Sendable {
     package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
 
     /// Asks about the folder that is sent (`isTop`), or about a repository inside it.
-    func answer(about folder: [UInt8], isTop: Bool, isInRepository: Bool) -> Answer {
+    ///
+    /// `repository` is the nearest folder at or above it that has a `.git`.
+    func answer(about folder: [UInt8], isTop: Bool, repository: [UInt8]?) -> Answer {
         answers.withLock { answers in
-            let answer =
-                answers[folder] ?? ask(about: folder, isTop: isTop, isInRepository: isInRepository)
+            let answer = answers[folder] ?? ask(about: folder, isTop: isTop, repository: repository)
             answers[folder] = answer
             return answer
         }
@@ -52,7 +53,8 @@ package final class IgnoreContext: Hashable, Sendable {
             count <= Self.warningCountMax ? text : "more warnings about ignore rules are not shown")
     }
 
-    private func ask(about folder: [UInt8], isTop: Bool, isInRepository: Bool) -> Answer {
+    private func ask(about folder: [UInt8], isTop: Bool, repository: [UInt8]?) -> Answer {
+        let isInRepository = repository != nil
         let bases = [environment["XDG_CONFIG_HOME"], environment["HOME"].map { "\($0)/.config" }]
         let base = bases.compactMap { $0 }.first { !$0.isEmpty }
         var answer = Answer(excludesPath: base.map { Array("\($0)/git/ignore".utf8) })
@@ -66,7 +68,12 @@ package final class IgnoreContext: Hashable, Sendable {
             return answer
         }
         do {
-            try fill(&answer, from: git, in: folder, lists: isNamed || isInRepository)
+            let setting = try git.output(
+                of: ["config", "-z", "--path", "core.excludesFile"], in: folder, codes: [0, 1])
+            if !setting.isEmpty { answer.excludesPath = Array(setting.dropLast()) }
+            if isNamed || isInRepository {
+                answer.listing = try Self.listing(of: folder, in: repository, from: git)
+            }
         } catch {
             warn(
                 "Git failed in \(FileTreeError.quoted(folder)) (\(error.cause)), \(consequence); "
@@ -75,27 +82,15 @@ package final class IgnoreContext: Hashable, Sendable {
         return answer
     }
 
-    private func fill(
-        _ answer: inout Answer, from git: GitProgram, in folder: [UInt8], lists: Bool
-    ) throws(GitProgram.Failure) {
-        let settings = try git.output(
-            of: ["config", "-z", "--path", "--get-regexp", #"^core\.(excludesfile|ignorecase)$"#],
-            in: folder, codes: [0, 1])
-        var ignoresCase = false
-        for setting in settings.split(separator: 0) {
-            let value = Array(setting.drop { $0 != .newline }.dropFirst())
-            if setting.starts(with: "core.excludesfile".utf8) {
-                answer.excludesPath = value
-            } else {
-                let word = String(decoding: value, as: UTF8.self).lowercased()
-                ignoresCase = ["true", "yes", "on", "1"].contains(word)
-            }
-        }
-        guard lists else { return }
+    private static func listing(
+        of folder: [UInt8], in repository: [UInt8]?, from git: GitProgram
+    ) throws(GitProgram.Failure) -> GitListing? {
         let isInside = try git.output(of: ["rev-parse", "--is-inside-work-tree"], in: folder)
-        guard isInside.starts(with: "true".utf8) else { return }
+        guard isInside.starts(with: "true".utf8) else { return nil }
         let paths = try git.output(
             of: ["ls-files", "-z", "--cached", "--others", "--exclude-standard"], in: folder)
-        answer.listing = GitListing(paths, ignoresCase: ignoresCase)
+        // The file system tells: `core.ignoreCase` stays set in a repository that was copied here.
+        let probe = repository.flatMap { GitFolder.resolved($0 + "/.GIT".utf8) }
+        return GitListing(paths, ignoresCase: probe != nil)
     }
 }

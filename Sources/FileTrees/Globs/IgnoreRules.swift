@@ -37,7 +37,7 @@ struct IgnoreRules {
         let chain = resolved.split(separator: .slash)
         func parent(_ depth: Int) -> [UInt8] { chain[..<depth].flatMap { [.slash] + $0 } }
         let topDepth = (0...chain.count).last { Self.has(.git, in: parent($0)) }
-        let answer = context?.answer(about: resolved, isTop: true, isInRepository: topDepth != nil)
+        let answer = context?.answer(about: resolved, isTop: true, repository: topDepth.map(parent))
         self.context = context
         path = parent(topDepth ?? chain.count)
         git = GitRules(top: path, depth: 0, excludesPath: answer?.excludesPath)
@@ -65,7 +65,7 @@ struct IgnoreRules {
         // A folder with entries of the repository around it belongs to that one.
         if rest == .whatGitKeeps, case let kind = git.listedKind(of: names), kind != .parent {
             if Self.has(.git, in: path) {
-                let answer = context?.answer(about: path, isTop: false, isInRepository: true)
+                let answer = context?.answer(about: path, isTop: false, repository: path)
                 git = GitRules(top: path, depth: names.count, excludesPath: answer?.excludesPath)
                 git.use(answer?.listing, depth: names.count)
             } else if kind == .entry {
