@@ -95,10 +95,18 @@ import Testing
         } _: { _, connection in
             code = await FileReturn(
                 api: BlobAPI(connection: connection), isWanted: isWanted, patterns: patterns,
-                folder: folder.path, catchesSignals: false
+                folder: folder.path, catchesSignals: false, records: { nil }
             ).run(for: task)
         }
-        return (code, folder.files)
+        let (kept, files) = (
+            folder.files.filter(Self.isKept), folder.files.filter { !Self.isKept($0) }
+        )
+        #expect(kept.values.contains("mine") == (files["a"] != "mine"))
+        return (code, files)
+    }
+
+    private static func isKept(_ file: (key: String, value: String)) -> Bool {
+        file.key.hasPrefix(".magpie/replaced/")
     }
 
     @Test func `files come back without replacing edits or the repository`() async throws {

@@ -34,10 +34,10 @@ import Testing
         ("ln -s T f", "ln -s old f", "", false, "f->T"),
         ("ln -s T f", "", "ln -s me f", false, "f->me f.task->T"),
         ("echo T > f", "mkdir f; echo me > f/g", "", true, "f/ f.task=T f/g=me"),
-        ("echo T > f", "ln -s ../outside/f f", "", true, "f->../outside/f f.task=T"),
+        ("echo T > f", "ln -s ../absent/f f", "", true, "f->../absent/f f.task=T"),
         (
-            "mkdir d; echo T > d/f", "ln -s ../outside d", "", true,
-            "d->../outside d.task/ d.task/f=T"
+            "mkdir d; echo T > d/f", "ln -s ../absent d", "", true,
+            "d->../absent d.task/ d.task/f=T"
         ),
         ("mkdir d; echo T > d/f", "mkdir d; echo me > d/g", "", false, "d/ d/f=T d/g=me"),
     ])
@@ -52,7 +52,8 @@ import Testing
             ($0.unchangedSinceNanoseconds, $0.force) = (since, force)
             $0.conflict = { conflicts.append($0) }
         }
-        #expect(try [scratch.summary("here"), scratch.summary("outside")] == [expected, ""])
+        #expect(
+            try [scratch.visibleSummary("here"), scratch.summary("outside")] == [expected, ""])
         #expect(conflicts.count == (expected.contains(".task") ? 1 : 0))
         #expect(
             conflicts.allSatisfy { access($0.savedAs, F_OK) == 0 || expected.contains("task->") })
@@ -107,7 +108,8 @@ import Testing
 
     @Test(.enabled(if: geteuid() == 0, "mounting a small file system needs root"))
     func `a full disk leaves no partial file`() throws {
-        try scratch.shell("head -c 2000000 /dev/zero > task/f; mount -t tmpfs -o size=1m none here")
+        try scratch.shell(
+            "head -c 2000000 /dev/urandom > task/f; mount -t tmpfs -o size=1m none here")
         defer { _ = try? scratch.shell("umount here") }
         let root = try store.pack(scratch["task"]).tree.digest
         let fresh = failure { try TreeUnpacker.unpack(root, from: store, into: scratch["here"]) }

@@ -47,7 +47,11 @@ import Testing
         #expect(store.takeCounts().reads == blobCount && blobCount < 60)
         try TreeUnpacker.merge(tree.digest, from: store, into: scratch["new/merged"])
         let original = try scratch.inventory("in")
-        let copies = try ["fresh", "new/merged"].map { try scratch.inventory($0) == original }
+        // A merge marks a task's link in the digits below a millisecond.
+        let marked = original.replacing(/( l 777 \d+\.\d{3})\d{6}/) { "\($0.1)794600" }
+        let copies = try [
+            scratch.inventory("fresh") == original, scratch.inventory("new/merged") == marked,
+        ]
         #expect(copies == [true, true])
 
         let manifest = try TreeManifest(root: tree.digest, from: store)

@@ -85,6 +85,7 @@ import Testing
         try scratch.shell("mkdir task; seq 900 | tee task/{1.c,1.o,z}; touch -d @9 task/*")
         var options = MergeOptions()
         options.cache = cache
+        options.origins = FileOrigins(upload: cache)
         options.unchangedSinceNanoseconds = scratch.settle()
         let outputs = try store.pack(scratch["task"]).tree.digest
         let result = try TreeUnpacker.merge(

@@ -21,11 +21,13 @@ struct ArrayCopy: Sendable {
         let done = ChunkCounter()
         bar.start { [total = array.array?.chunks ?? 0] in done.text(of: total, columns: $0) }
         defer { bar.finish() }
-        try await forEachBatch { chunks in
-            try await download.merge(chunks)
-            done.add(chunks.count)
+        do {
+            defer { download.finish() }
+            try await forEachBatch { chunks in
+                try await download.merge(chunks)
+                done.add(chunks.count)
+            }
         }
-        download.finish()
         guard download.failureCount == 0 else { throw ExitCode(1) }
         guard download.chunkCount > 0 else { throw TaskTree.absence(of: path, in: array) }
         guard !array.isTerminal else { return }
@@ -37,7 +39,7 @@ struct ArrayCopy: Sendable {
         var found: BlobDigest?
         try await forEachBatch { chunks in
             for files in chunks.compactMap(\.outputs?.files) {
-                let download = TreeDownload(api: api, tree: try files.tree().digest, task: array.id)
+                let download = TreeDownload(api: api, tree: try files.tree().digest, task: array)
                 let count = try await download.read {
                     try FileSelection(request, in: $0, from: $1).fileCount
                 }

@@ -23,6 +23,7 @@ final class ArrayDownload: @unchecked Sendable {
     /// Whether the destination is the copy's name, and not a folder to put it in.
     private let isRenaming: Bool
     private let cache: UploadCache?
+    private let local: LocalMerge
     private let unchangedSince: Int64?
     private var conflictCount = 0
     /// Held while files are written.
@@ -49,12 +50,14 @@ final class ArrayDownload: @unchecked Sendable {
         force: Bool = false, cache: UploadCache? = nil
     ) {
         (self.api, self.request, self.destination, self.cache) = (api, request, destination, cache)
+        local = LocalMerge(of: array, records: UploadCacheFolder())
         isRenaming =
             LocalPath(destination).type != S_IFDIR && destination.utf8.last != UInt8(ascii: "/")
         if case .all(let patterns) = request { unmatched = patterns }
         // The ID's time may be ahead of this clock, and no chunk may replace another's file.
         let start = Self.nextFileTime()
-        unchangedSince = force ? start : TreeDownload.nanoseconds(of: array).map { min($0, start) }
+        unchangedSince =
+            force ? start : TreeDownload.nanoseconds(of: array).map { min($0, start) }
     }
 
     /// Writes the files of some chunks; one whose files cannot be had is reported and skipped.
@@ -78,6 +81,7 @@ final class ArrayDownload: @unchecked Sendable {
 
     /// Reports what had no message of its own.
     func finish() {
+        writing.withLock { _ in local.report() }
         if conflictCount > Self.messagesMax {
             Output.error(
                 "client: saved \(conflictCount - Self.messagesMax) more files as NAME.task-INDEX; "
@@ -92,7 +96,7 @@ final class ArrayDownload: @unchecked Sendable {
     /// Stops the download, and blocks until no partial file is left.
     func halt() {
         interruption.note(SIGINT)
-        writing.withLock { _ in }
+        writing.withLock { _ in local.report() }
     }
 
     private func merge(_ chunk: ChunkView, _ fetched: Result<[BlobDigest: [UInt8]], any Error>)
@@ -125,8 +129,10 @@ final class ArrayDownload: @unchecked Sendable {
             unmatched = try DownloadGlobs(unmatched).unmatched(in: manifest, from: source)
         }
         let selection = try FileSelection(request, in: manifest, from: source)
+        if selection.omitsGit { local.noteOmittedGit() }
         guard selection.entryCount > 0 else { return }
-        var options = selection.mergeOptions
+        var options = local.options(for: selection, into: destination)
+        options.author += " \(chunk.indices)"
         // The first chunk creates the copy, which later ones must not take for a folder to copy into.
         if isRenaming, chunkCount > 0 { options.takesContent = true }
         options.unchangedSinceNanoseconds = unchangedSince

@@ -125,11 +125,10 @@ final class AttachedArray {
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()
         if let download {
-            if isHungUp || Output.failure != nil,
-                (try? await feed.follow(handle: download.merge)) != nil
-            {
-                download.finish()
-            } else {
+            var isWhole = isHungUp || Output.failure != nil
+            if isWhole { isWhole = (try? await feed.follow(handle: download.merge)) != nil }
+            download.finish()
+            if !isWhole {
                 Output.error(
                     "client: to get the array's files, run: \(FileReturn.command(for: array.id))")
             }

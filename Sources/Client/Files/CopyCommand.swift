@@ -14,7 +14,9 @@ struct CopyCommand: AsyncParsableCommand {
 
             If the destination is a folder or ends with '/', PATH is copied into it; otherwise \
             the copy gets that name. Missing folders are created. A local file that has changed \
-            since the task was submitted is kept, and the task's version is saved as NAME.task.
+            since the task was submitted is kept, and the task's version is saved as NAME.task. \
+            Any other is replaced; unless it was sent to the task or comes from an earlier \
+            download, its old version is kept in .magpie/replaced.
 
             An array gives the files of all its chunks that have ended, merged. If several wrote \
             the same path, the other versions are saved as NAME.task-INDEX. ID_17 gives the files \
@@ -29,7 +31,9 @@ struct CopyCommand: AsyncParsableCommand {
             """)
 
     @OptionGroup var common: CommonOptions
-    @Flag(name: [.short, .long], help: "Replace local files even if they have changed.")
+    @Flag(
+        name: [.short, .long],
+        help: "Replace local files even if they have changed; the old versions are kept.")
     var force = false
     @Argument(
         help: ArgumentHelp(
@@ -86,13 +90,13 @@ struct CopyCommand: AsyncParsableCommand {
                 }
                 found = TaskTree(digest: try await array.onlyTree(), task: task)
             }
-            let download = TreeDownload(api: api, tree: found.digest, task: task.id, force: force)
+            let download = TreeDownload(api: api, tree: found.digest, task: task, force: force)
             if destination != "-" { download.interruption.begin() }
             try await download.read { [destination] manifest, source in
                 let selection = try FileSelection(
                     path.isEmpty ? .all(patterns: []) : .path(path), in: manifest, from: source)
                 if selection.omitsGit {
-                    Output.error("client: skipped .git; to copy it, name it: \(name):.git")
+                    Output.error(LocalMerge.gitMessage(for: name))
                 }
                 guard selection.entryCount > 0 else { throw found.absence(of: path) }
                 guard destination != "-" else {

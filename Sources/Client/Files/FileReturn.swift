@@ -14,6 +14,7 @@ struct FileReturn: Sendable {
     var folder = "."
     /// Whether signals are caught, which cannot be undone.
     var catchesSignals = true
+    var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
 
     /// The command that copies all files of a task to the current folder.
     static func command(for task: String) -> String { "client cp \(task): ." }
@@ -40,7 +41,7 @@ struct FileReturn: Sendable {
             return nil
         }
         do {
-            try await reporting(code: 125) { try await download(files.tree(), of: task.id) }
+            try await reporting(code: 125) { try await download(files.tree(), of: task) }
             return nil
         } catch {
             let failure = error as? ClientFailure ?? ClientFailure("\(error)", code: 125)
@@ -51,11 +52,13 @@ struct FileReturn: Sendable {
         }
     }
 
-    private func download(_ tree: FileTree, of task: String) async throws {
-        let download = TreeDownload(api: api, tree: tree.digest, task: task, cache: cache)
+    private func download(_ tree: FileTree, of task: TaskView) async throws {
+        let download = TreeDownload(
+            api: api, tree: tree.digest, task: task, cache: cache, records: records)
         if catchesSignals { download.interruption.begin() }
         try await download.read { manifest, source in
             let selection = try FileSelection(.all(patterns: patterns), in: manifest, from: source)
+            if selection.omitsGit { Output.error(LocalMerge.gitMessage(for: task.id)) }
             if selection.entryCount > 0 {
                 try download.merge(selection, from: source, into: folder)
             }

@@ -13,7 +13,11 @@ struct FileSelection {
     }
 
     /// The file or folder that is copied.
-    private var subpath = TreePath.root
+    private(set) var subpath = TreePath.root
+    /// The name of the link that leads to it, if the user named that.
+    private var name: [UInt8]?
+    /// The paths that the user spelled out.
+    private var namedPaths: [TreePath] = []
     /// Whether a folder's content is copied instead of the folder.
     private var takesContent = false
     /// How many entries are selected, and the size of the files among them.
@@ -37,32 +41,30 @@ struct FileSelection {
         switch request {
         case .all(let patterns):
             includesGit = patterns.contains(where: FileSelection.namesGit)
+            namedPaths = try DownloadGlobs(patterns).literalPaths
             try collect(manifest, source)
         case .path(let text):
             includesGit = FileSelection.namesGit(text)
             subpath = try TreePath(text)
             takesContent = text.fields(separatedBy: "/").last == "."
-            try collect(manifest, source)
+            let pattern = subpath
+            try follow(manifest, source)
             // A name that contains `*`, `?` or `[` means itself if it exists.
-            let start = try FileSelection.literalStart(of: text)
-            guard entryCount == 0, start != subpath else { return }
-            globs = try DownloadGlobs([subpath.description])
+            let start = DownloadGlobs.literalStart(of: pattern)
+            guard entryCount == 0, start != pattern else { return }
             (subpath, takesContent) = (start, true)
-            try collect(manifest, source)
+            try follow(
+                manifest, source,
+                rest: String(decoding: pattern.bytes.dropFirst(start.bytes.count), as: UTF8.self))
         }
-    }
-
-    /// The part of a path before its first name with a wildcard.
-    static func literalStart(of text: String) throws -> TreePath {
-        let names = try TreePath(text).description.fields(separatedBy: "/")
-        let literal = names.prefix { !$0.utf8.contains(where: #"*?[\"#.utf8.contains) }
-        return try TreePath((["."] + literal).joined(separator: "/"))
     }
 
     /// Options with which the unpacker writes the selected entries.
     var mergeOptions: MergeOptions {
         var options = MergeOptions()
         options.subpath = subpath
+        options.name = name
+        options.namedPaths = namedPaths
         options.takesContent = takesContent
         options.isExcluded = excludes
         return options
@@ -84,6 +86,21 @@ struct FileSelection {
     }
 
     private func isHidden(_ path: TreePath) -> Bool { !includesGit && FileSelection.isInGit(path) }
+
+    /// Selects what `subpath` leads to, or the matches of a glob that goes on from there.
+    ///
+    /// A link whose target the tree lacks is selected itself.
+    private mutating func follow(
+        _ manifest: TreeManifest, _ source: some BlobSource, rest: String? = nil
+    ) throws {
+        let named = subpath
+        let end = try LinkResolver(manifest, from: source).resolve(named)?.end ?? named
+        for path in end == named ? [named] : [end, named] where entryCount == 0 {
+            (subpath, name) = (path, path == named || path.isRoot ? nil : named.name)
+            globs = try rest.map { try DownloadGlobs(["./\(path)/\($0)"]) }
+            try collect(manifest, source)
+        }
+    }
 
     private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
         var parents: [TreePath] = []

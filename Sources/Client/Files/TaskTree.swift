@@ -85,7 +85,8 @@ struct TaskTree: Sendable {
     private static func snapshot(
         of task: TaskView, path: String, _ connection: Connection
     ) async throws -> TaskTree {
-        let start = path.isEmpty ? nil : try FileSelection.literalStart(of: path).description
+        let start =
+            path.isEmpty ? nil : DownloadGlobs.literalStart(of: try TreePath(path)).description
         let view = try await connection.ask(
             .POST, "\(APIPaths.task(task.id))/snapshot", SnapshotRequest(path: start),
             as: TreeView.self, timeout: BlobAPI.treeWait)

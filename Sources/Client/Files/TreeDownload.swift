@@ -6,11 +6,12 @@ import Model
 struct TreeDownload: Sendable {
     let api: BlobAPI
     let tree: BlobDigest
-    /// The task's whole ID: local files that changed after its time are kept.
-    let task: String
+    /// The task: local files that changed after the time in its ID are kept.
+    let task: TaskView
     var force = false
     /// The upload cache of the destination, which learns of the files that are written.
     var cache: UploadCache?
+    var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
     let interruption = Interruption()
 
     /// How many kept files get a message of their own.
@@ -38,10 +39,14 @@ struct TreeDownload: Sendable {
         throws
     {
         let bar = ProgressBar("downloading", totalBytes: selection.sizeBytes)
-        defer { bar.finish() }
+        let local = LocalMerge(of: task.id, records: records())
+        defer {
+            bar.finish()
+            local.report()
+        }
         var conflictCount = 0
-        var options = selection.mergeOptions
-        options.unchangedSinceNanoseconds = TreeDownload.nanoseconds(of: task)
+        var options = local.options(for: selection, into: destination, hasEnded: task.isTerminal)
+        options.unchangedSinceNanoseconds = TreeDownload.nanoseconds(of: task.id)
         options.force = force
         options.cache = cache
         options.progress = { bar.update(doneBytes: $0.sizeBytes) }
@@ -71,9 +76,7 @@ struct TreeDownload: Sendable {
         _ conflict: MergeConflict, change: String = "has changed since the task was submitted",
         version: String = "the task's version"
     ) -> String {
-        func shown(_ path: String) -> String {
-            path.utf8.starts(with: "./".utf8) ? String(path.unicodeScalars.dropFirst(2)) : path
-        }
+        let shown = LocalMerge.shown
         let reason =
             switch conflict.reason {
             case .changedLocally: change

@@ -4,22 +4,26 @@ import Foundation
 import Glibc
 import Model
 
-/// The folder of upload caches, with one file for each set of uploaded paths.
+/// What the client remembers of local files: a cache for each set of uploaded paths, what each recent
+/// task was sent, and what downloads wrote.
 ///
-/// A cache only saves time, so every failure here means that there is none.
+/// It only saves time and needless copies of old files, so every failure here means that there is none.
 struct UploadCacheFolder {
-    /// Beyond these limits the least recently written files are removed.
+    /// Beyond these limits the least recently written caches are removed, and so are records of uploads.
     static let fileCountMax = 256
     static let sizeBytesMax = 512 << 20
 
     private let path: String
+    private let sentPath: String
+    private let ledgerPath: String
 
     /// Creates the folder if it is missing.
     init?(_ environment: [String: String] = ProcessInfo.processInfo.environment) {
         let bases = [environment["XDG_CACHE_HOME"], environment["HOME"].map { "\($0)/.cache" }]
         guard let base = bases.compactMap({ $0 }).first(where: \.isAbsolutePath) else { return nil }
         path = "\(base)/magpie/uploads"
-        for folder in [base, "\(base)/magpie", path] { mkdir(folder, 0o700) }
+        (sentPath, ledgerPath) = ("\(base)/magpie/sent", "\(base)/magpie/downloads")
+        for folder in [base, "\(base)/magpie", path, sentPath, ledgerPath] { mkdir(folder, 0o700) }
         guard access(path, W_OK) == 0 else { return nil }
     }
 
@@ -31,8 +35,27 @@ struct UploadCacheFolder {
         return UploadCache(path: "\(path)/\(BlobDigest(hashing: Array(key.joined().utf8)).hex)")
     }
 
+    /// Records what was sent to a task, whose upload has just written this cache.
+    func record(_ cache: UploadCache, for task: String) {
+        if let record = record(of: task) { cache.freeze(as: record) }
+    }
+
+    /// What is known of local files when those of a task, an array or a member come back.
+    func origins(for task: String) -> FileOrigins {
+        FileOrigins(upload: record(of: task), ledgerFolder: ledgerPath)
+    }
+
     /// Enforces the limits; the newest file always stays.
     func prune() {
+        prune(path)
+        prune(sentPath)
+    }
+
+    private func record(of task: String) -> UploadCache? {
+        TaskID(MemberID(task)?.array ?? task).map { UploadCache(path: "\(sentPath)/\($0)") }
+    }
+
+    private func prune(_ path: String) {
         let names = (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
         let files = names.compactMap { name -> (path: String, sizeBytes: Int, seconds: Int)? in
             var status = stat()

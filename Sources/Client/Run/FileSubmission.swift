@@ -108,6 +108,8 @@ struct FileSubmission {
         let upload = TreeUpload(
             api: api, sources: plan.sources, cache: cache, ack: plain.ack,
             notices: UploadNotices(for: plain.spec))
-        return try await upload.run()
+        let tree = try await upload.run()
+        if let cache, let id = plain.id { caches?.record(cache, for: id) }
+        return tree
     }
 }

@@ -8,6 +8,8 @@ package struct DownloadGlobs: Sendable {
         let text: String
         let glob: PathGlob
         let isForFolders: Bool
+        /// Its names before the first with a wildcard.
+        let literalPath: TreePath
 
         func matches(_ names: [ArraySlice<UInt8>], isFolder: Bool) -> Bool {
             glob.matches(isForFolders && !isFolder ? names.dropLast() : names[...], orParent: true)
@@ -15,6 +17,14 @@ package struct DownloadGlobs: Sendable {
     }
 
     private var patterns: [Pattern] = []
+    /// Paths that match besides the patterns, and the folders above them.
+    private var paths: Set<TreePath> = []
+    private var parents: Set<TreePath> = []
+
+    /// Matches one path, whatever characters it has.
+    init(path: TreePath) {
+        add(path)
+    }
 
     /// Parses patterns, and refuses those that are malformed or lead out of `/work`.
     package init(_ texts: [String]) throws(FileTreeError) {
@@ -34,8 +44,30 @@ package struct DownloadGlobs: Sendable {
                     "\(subject) has an invalid '[' class or ends with a backslash; "
                         + "put a backslash before such a character to match it")
             }
-            patterns.append(Pattern(text: text, glob: glob, isForFolders: text.utf8.last == .slash))
+            patterns.append(
+                Pattern(
+                    text: text, glob: glob, isForFolders: text.utf8.last == .slash,
+                    literalPath: Self.literalStart(of: TreePath(unchecked: path))))
         }
+    }
+
+    /// The part of a pattern before its first name with a wildcard.
+    package static func literalStart(of pattern: TreePath) -> TreePath {
+        pattern.names.prefix { !$0.contains(where: #"*?[\"#.utf8.contains) }
+            .reduce(.root) { $0.appending($1) }
+    }
+
+    /// The paths that the patterns spell out.
+    package var literalPaths: [TreePath] { patterns.map(\.literalPath) + paths.sorted() }
+
+    /// Lets a path match too; returns whether it did not before.
+    @discardableResult
+    mutating func add(_ path: TreePath) -> Bool {
+        guard !matches(path, isFolder: false) else { return false }
+        paths.insert(path)
+        var parent = path.parent
+        while !parent.isRoot, parents.insert(parent).inserted { parent = parent.parent }
+        return true
     }
 
     /// Whether the path or one of its parents matches a pattern.
@@ -51,7 +83,10 @@ package struct DownloadGlobs: Sendable {
         try manifest.forEachEntry(from: source) { entry in
             guard !left.isEmpty else { return }
             let names = entry.path.names
-            left.removeAll { $0.matches(names, isFolder: entry.kind == .folder) }
+            left.removeAll {
+                $0.matches(names, isFolder: entry.kind == .folder)
+                    || (entry.kind == .link && entry.path.contains($0.literalPath))
+            }
         }
         return left.map(\.text)
     }
@@ -59,6 +94,12 @@ package struct DownloadGlobs: Sendable {
     func decision(on path: TreePath, isFolder: Bool) -> PackDecision {
         let names = path.names
         if patterns.contains(where: { $0.matches(names, isFolder: isFolder) }) { return .include }
+        var above = paths.isEmpty ? .root : path
+        while !above.isRoot {
+            if paths.contains(above) { return .include }
+            above = above.parent
+        }
+        if isFolder, parents.contains(path) { return .descend }
         return isFolder && patterns.contains { $0.glob.mayMatch(below: names) } ? .descend : .skip
     }
 }

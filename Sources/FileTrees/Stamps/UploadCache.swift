@@ -1,3 +1,4 @@
+import Glibc
 package import Model
 
 /// A file that remembers in which blobs each local file was stored, so that it is not read again.
@@ -13,6 +14,15 @@ package struct UploadCache: Sendable {
     /// Names the file, whose folder must exist.
     package init(path: String) {
         self.path = path
+    }
+
+    /// Lets another cache hold what this one holds now; later uploads and downloads leave that as it is.
+    package func freeze(as other: UploadCache) {
+        let temporary = "\(other.path)\(String(UInt64.random(in: 0 ... .max), radix: 36)).tmp"
+        // Writers replace the file, and never change it.
+        guard link(path, temporary) == 0 else { return }
+        rename(temporary, other.path)
+        unlink(temporary)
     }
 
     /// The blobs that are worth reusing.

@@ -53,9 +53,20 @@ final class OpenFile {
         open(name, O_RDONLY | O_DIRECTORY | (follows ? 0 : O_NOFOLLOW))
     }
 
-    /// Creates a private file; fails if anything has the name, even a link.
-    func createFile(_ name: FileName) -> OpenFile? {
-        open(name, O_RDWR | O_CREAT | O_EXCL)
+    /// Opens a folder only to look up names in it, which takes no right to read it.
+    func enterFolder(_ name: FileName) -> OpenFile? {
+        let pathOnly: Int32 = 0o10_000_000  // O_PATH
+        return open(name, pathOnly | O_DIRECTORY | O_NOFOLLOW)
+    }
+
+    /// Creates a file, by default a private one; fails if anything has the name, even a link.
+    func createFile(_ name: FileName, mode: mode_t = 0o600) -> OpenFile? {
+        open(name, O_RDWR | O_CREAT | O_EXCL, mode: mode)
+    }
+
+    /// Opens a file that several processes add to; it is created as a private one if it is missing.
+    func openToAppend(_ name: FileName) -> OpenFile? {
+        open(name, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_NONBLOCK, mode: 0o600)
     }
 
     func rawStatus(of name: FileName, follows: Bool = false) -> stat? {
@@ -118,6 +129,29 @@ final class OpenFile {
         }
     }
 
+    /// Appends to a file of this size, and leaves holes where whole blocks are zero.
+    func writeSparsely(_ bytes: ArraySlice<UInt8>, at sizeBytes: UInt64) -> Bool {
+        let blockSizeBytes = 4_096
+        guard bytes.count >= blockSizeBytes else { return write(bytes) }
+        var (written, start) = (bytes.startIndex, bytes.startIndex)
+        var end = start + blockSizeBytes - Int(sizeBytes % UInt64(blockSizeBytes))
+        var isInHole = false
+        func offset(_ index: Int) -> off_t { off_t(sizeBytes) + index - bytes.startIndex }
+        while start < bytes.endIndex {
+            let isZero = bytes[start..<end].withUnsafeBytes { block in
+                guard let first = block.baseAddress, block[0] == 0 else { return false }
+                return memcmp(first, first + 1, block.count - 1) == 0
+            }
+            if isZero, !isInHole, !write(bytes[written..<start]) { return false }
+            if !isZero, isInHole, lseek(descriptor, offset(start), SEEK_SET) < 0 { return false }
+            if isZero { written = end }
+            isInHole = isZero
+            (start, end) = (end, min(end + blockSizeBytes, bytes.endIndex))
+        }
+        guard isInHole else { return write(bytes[written...]) }
+        return ftruncate(descriptor, offset(end)) == 0 && lseek(descriptor, 0, SEEK_END) >= 0
+    }
+
     /// Sets owner, mode and mtime.
     func setAttributes(of entry: TreeEntry, owner: FileOwner? = nil) -> Bool {
         if let owner, fchown(descriptor, owner.user, owner.group) != 0 { return false }
@@ -131,8 +165,8 @@ final class OpenFile {
         return Glibc.close(descriptor) == 0 || errno == EINTR
     }
 
-    private func open(_ name: FileName, _ flags: Int32) -> OpenFile? {
-        let opened = openat(descriptor, name.text, flags | O_CLOEXEC, 0o600)
+    private func open(_ name: FileName, _ flags: Int32, mode: mode_t = 0) -> OpenFile? {
+        let opened = openat(descriptor, name.text, flags | O_CLOEXEC, mode)
         return opened >= 0 ? OpenFile(opened) : nil
     }
 }

@@ -9,15 +9,17 @@ final class NewEntry {
     private var file: OpenFile?
     private var isKept = false
 
-    /// Creates the entry under `name`, which must be free.
-    init(_ entry: TreeEntry, in folder: OutputFolder, named name: FileName) throws(FileTreeError) {
+    /// Creates the entry under `name`, which must be free; the umask applies to `mode`.
+    init(
+        _ entry: TreeEntry, in folder: OutputFolder, named name: FileName, mode: mode_t = 0o600
+    ) throws(FileTreeError) {
         let isCreated: Bool
         var file: OpenFile?
         if entry.kind == .link {
             isCreated =
                 symlinkat(FileName(entry.linkTarget).text, folder.descriptor, name.text) == 0
         } else {
-            file = folder.file.createFile(name)
+            file = folder.file.createFile(name, mode: mode)
             isCreated = file != nil
         }
         guard isCreated else { throw .system("create", folder.localPath(of: entry.path.name)) }
@@ -32,7 +34,7 @@ final class NewEntry {
     }
 
     func write(_ bytes: ArraySlice<UInt8>) throws(FileTreeError) {
-        guard file?.write(bytes) == true else { throw failure }
+        guard file?.writeSparsely(bytes, at: sizeBytes) == true else { throw failure }
         sizeBytes += UInt64(bytes.count)
     }
 
@@ -63,6 +65,19 @@ final class NewEntry {
         }
         let times = FileClock.times(modified: entry.modifiedNanoseconds)
         guard utimensat(parent, name.text, times, flags) == 0 else { throw failure }
+    }
+
+    /// Like `complete(owner:)`, but a file gets this access, or keeps what it was created with.
+    func complete(access: LocalAccess?) throws(FileTreeError) {
+        guard let file else { return try complete() }
+        let times = FileClock.times(modified: entry.modifiedNanoseconds)
+        guard access?.apply(to: file) != false, futimens(file.descriptor, times) == 0, file.close()
+        else { throw failure }
+    }
+
+    /// Waits until the content is on the disk; must come before `complete`.
+    func synchronize() throws(FileTreeError) {
+        if let file, fsync(file.descriptor) != 0 { throw failure }
     }
 
     /// Leaves the entry in place, or notes that it was renamed.

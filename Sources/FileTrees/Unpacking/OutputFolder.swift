@@ -7,6 +7,8 @@ struct OutputFolder {
         case nothing
         /// It was created, and stays private and writable until then.
         case apply(TreeEntry, FileOwner?)
+        /// It was created among a user's files, with the mode that their umask gives it.
+        case settle(TreeEntry)
         /// It existed, and was made writable.
         case restore(mode: mode_t)
     }
@@ -15,7 +17,7 @@ struct OutputFolder {
     /// Its path in the tree.
     let path: TreePath
     /// Its path for messages.
-    let localPath: String
+    var localPath: String
     var closing = Closing.nothing
 
     var descriptor: Int32 { file.descriptor }
@@ -35,9 +37,9 @@ struct OutputFolder {
 
     /// Creates a subfolder; `nil` if the name is taken.
     func create(
-        _ entry: TreeEntry, named name: [UInt8], owner: FileOwner? = nil
+        _ entry: TreeEntry, named name: [UInt8], owner: FileOwner? = nil, mode: mode_t = 0o700
     ) throws(FileTreeError) -> OutputFolder? {
-        guard mkdirat(descriptor, FileName(name).text, 0o700) == 0 else {
+        guard mkdirat(descriptor, FileName(name).text, mode) == 0 else {
             if errno == EEXIST { return nil }
             throw .system("create", localPath(of: name))
         }
@@ -81,6 +83,7 @@ struct OutputFolder {
             switch closing {
             case .nothing: true
             case .apply(let entry, let owner): file.setAttributes(of: entry, owner: owner)
+            case .settle(let entry): LocalAccess.settle(folder: file, as: entry)
             case .restore(let mode): fchmod(descriptor, mode) == 0
             }
         guard isDone else { throw .system("set the mode and time of", localPath) }

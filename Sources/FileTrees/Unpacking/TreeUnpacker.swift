@@ -2,8 +2,8 @@ package import Model
 
 /// Turns a tree into local files.
 ///
-/// Every entry is created by one name in an open folder, and no link is followed, so nothing is written
-/// outside the destination.
+/// Every entry is created by one name in an open folder, and no link of a tree is followed, so a tree cannot
+/// lead out of the destination.
 package enum TreeUnpacker {
     /// Unpacks into an existing folder that has none of the tree's names.
     ///
@@ -27,7 +27,7 @@ package enum TreeUnpacker {
 
     /// Merges into a user's folder, which is created if it is missing.
     ///
-    /// Each file appears atomically. Nothing local is deleted, and nothing that changed is replaced.
+    /// Each file appears atomically. No local content is lost, and nothing that changed is replaced.
     @discardableResult
     package static func merge(
         _ root: BlobDigest, from source: some BlobSource, into destination: String,
@@ -36,12 +36,15 @@ package enum TreeUnpacker {
         var reader = TreeReader(try TreeManifest(root: root, from: source), source: source)
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
         let writer = MergeWriter(destination: destination, options: options)
+        defer { options.origins.save() }
         var excluded: TreePath?
         var excludedCount = 0
         try reader.read { entry in
             guard options.subpath.contains(entry.path) else { return false }
             if excluded?.contains(entry.path) != true {
-                guard options.isExcluded(entry.path) else { return true }
+                guard options.isExcluded(entry.path) || writer.leavesUntouched(entry) else {
+                    return true
+                }
                 excluded = entry.path
             }
             excludedCount += 1

@@ -59,14 +59,14 @@ struct WorkFolder: Sendable {
             ? .changed(baseline: baseline) : .matching(try DownloadGlobs(files.downloads))
     }
 
-    /// Packs a selection of the folder, without its mount points; follows no links.
+    /// Packs a selection of the folder, without its mount points; links stay links.
     func pack(
         _ selection: PackSelection, into writer: TreeWriter, sizeBytesMax: UInt64,
         ticket: LargeJobLimit.Ticket
     ) throws -> FileTree {
         var options = PackOptions()
         options.isUntrusted = true
-        options.selection = selection
+        options.selection = try LinkTargets(in: root, baseline: baseline).adding(to: selection)
         options.progress = { ticket.admit($0) }
         options.sizeBytesMax = sizeBytesMax
         let mountPoints = self.mountPoints

@@ -106,7 +106,12 @@ struct FileScenario: Sendable {
             cd ..
             client run --upload tree --download copy cp -a tree copy
             diff -r --no-dereference tree copy
-            [ "$(cd copy; sh -c "$list")" = "$(cd tree; sh -c "$list")" ]
+            # A download marks a task's link in the digits below a millisecond.
+            listed() {
+                find $1 -mindepth 1 -printf '%P %y %m %T@ %l\n' |
+                    sed -E 's/( l 777 [0-9]+[.]...)[0-9]+/\1/' | sort | cksum
+            }
+            [ "$(listed copy)" = "$(listed tree)" ]
             """#)
     ]
 
@@ -161,7 +166,7 @@ struct FileScenario: Sendable {
             mkdir -p here/sub outside
             cd here
             echo mine >../outside/file
-            ln -s ../outside way-out
+            client run --here ln -s ../outside way-out
             client run --here sh -c 'ln -s /etc/shadow shadow; ln -s /etc etc; mkfifo pipe
                 rm way-out; mkdir way-out; echo task >way-out/file'
             [ "$(readlink shadow)" = /etc/shadow ]

@@ -1,0 +1,144 @@
+import FileTrees
+
+/// What the merges of one download share: what is known of the local files, and what to tell the user.
+final class LocalMerge {
+    /// The first few of many things that get one line together.
+    private struct Examples {
+        private(set) var first: [String] = []
+        private(set) var count = 0
+
+        static let countMax = 3
+
+        mutating func add(_ text: String) {
+            if first.count < Self.countMax { first.append(text) }
+            count += 1
+        }
+
+        var text: String {
+            first.joined(separator: ", ")
+                + (count > first.count ? " and \(count - first.count) more" : "")
+        }
+    }
+
+    private let task: String
+    private let origins: FileOrigins
+    private let replacedFiles = ReplacedFiles()
+    private var edit: FileOrigins.Edit?
+    private var nextEditSearch = ContinuousClock.now
+
+    private var replaced = Examples()
+    private var replacedFolder = ""
+    private var dangling = Examples()
+    private var untouched: [TreePath: String] = [:]
+    private var isBackdated = false
+    private var omitsGit = false
+
+    /// How many untouched folders get a line; one more says that there are others.
+    private static let untouchedCountMax = 10
+
+    init(of task: String, records: UploadCacheFolder?) {
+        self.task = task
+        origins = records?.origins(for: task) ?? FileOrigins()
+    }
+
+    /// The options for one merge.
+    ///
+    /// The files of a task that has not ended keep their times: they are no finished build, and a
+    /// program that watches them must see them change.
+    func options(for selection: FileSelection, into destination: String, hasEnded: Bool = true)
+        -> MergeOptions
+    {
+        var options = selection.mergeOptions
+        options.origins = origins
+        options.replaced = replacedFiles
+        options.author = task
+        options.note = { [self] in add($0) }
+        if hasEnded {
+            searchEdit(in: selection.subpath.isRoot ? destination : ".")
+            options.editNanoseconds = edit?.nanoseconds
+        }
+        return options
+    }
+
+    /// The task's `.git` is not copied.
+    func noteOmittedGit() { omitsGit = true }
+
+    /// Prints what has happened since the last report.
+    func report() {
+        for line in takeReport() { Output.error(line) }
+    }
+
+    /// The lines of `report`.
+    func takeReport() -> [String] {
+        var lines = untouched.sorted { $0.key < $1.key }.map(\.value)
+        if lines.count > Self.untouchedCountMax {
+            lines[Self.untouchedCountMax] = "client: left more such folders as they are"
+        }
+        if omitsGit { lines.append(Self.gitMessage(for: task)) }
+        if replaced.count > 0 {
+            let versions = replaced.count == 1 ? "version is" : "versions are"
+            lines.append(
+                "client: replaced \(replaced.text); the old \(versions) in \(replacedFolder)")
+        }
+        if dangling.count > 0 {
+            let links = dangling.count == 1 ? "a link came" : "links came"
+            lines.append(
+                "client: \(links) back without a target on this machine: \(dangling.text); to get "
+                    + "a target that is in /work, copy it too, or name it in --download")
+        }
+        if isBackdated, let edit {
+            lines.append(
+                "client: \(edit.path) is newer than the task's copy, so the files that came back "
+                    + "are dated before it, and make will rebuild what depends on it")
+        }
+        (replaced, dangling, untouched) = (Examples(), Examples(), [:])
+        (isBackdated, omitsGit) = (false, false)
+        return lines
+    }
+
+    /// Says that the task's `.git` was not copied.
+    static func gitMessage(for task: String) -> String {
+        "client: skipped the task's .git; to copy it, run: client cp \(task):.git FOLDER"
+    }
+
+    /// A local path without a leading `./`.
+    static func shown(_ path: String) -> String {
+        path.utf8.starts(with: "./".utf8) ? String(path.unicodeScalars.dropFirst(2)) : path
+    }
+
+    /// Looks at every sent file; for the many chunks of an array, in a twentieth of the time at most.
+    private func searchEdit(in folder: String) {
+        let start = ContinuousClock.now
+        guard edit == nil, start >= nextEditSearch else { return }
+        edit = origins.firstEdit(in: folder)
+        nextEditSearch = start + (ContinuousClock.now - start) * 20
+    }
+
+    private func add(_ note: MergeNote) {
+        switch note {
+        case .replaced(let path, let folder):
+            replaced.add(Self.shown(path))
+            replacedFolder = Self.shown(folder)
+        case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
+        case .backdated: isBackdated = true
+        case .untouched(let local, let kind, let path):
+            guard untouched.count <= Self.untouchedCountMax, let kind = Self.words(for: kind)
+            else { return }
+            untouched[path] =
+                "client: left \(Self.shown(local)) as it is, since \(kind) only works where it was "
+                + "made; to send it, add --upload \(RunLine.quoted(path.description)); to get the "
+                + "task's, run: client cp \(RunLine.quoted("\(task):\(path)")) FOLDER"
+        }
+    }
+
+    /// What to call a folder; `nil` for one that is not worth a line.
+    private static func words(for kind: LocalOnlyFolder) -> String? {
+        switch kind {
+        case .virtualEnvironment: "a virtual environment"
+        case .condaEnvironment: "a conda environment"
+        case .build: "a build folder"
+        case .repository: "a Git repository"
+        case .cache: nil
+        }
+    }
+}

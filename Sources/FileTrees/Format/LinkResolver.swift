@@ -1,0 +1,68 @@
+import Model
+
+/// Follows the links on a path as a task would, as far as they stay in `/work`.
+package struct LinkResolver {
+    /// Where a path leads.
+    package struct Route: Hashable, Sendable {
+        /// The path without links, at which there may be nothing.
+        package var end: TreePath
+        /// The links on the way.
+        package var links: [TreePath]
+    }
+
+    /// As in Linux.
+    static let linkCountMax = 40
+
+    private let target: (TreePath) -> [UInt8]?
+
+    /// `target` gives that of a link, and `nil` for anything else; no parent of its path is a link.
+    init(target: @escaping (TreePath) -> [UInt8]?) {
+        self.target = target
+    }
+
+    /// Follows the links of a tree.
+    package init(_ manifest: TreeManifest, from source: some BlobSource) throws {
+        var targets: [TreePath: [UInt8]] = [:]
+        try manifest.forEachEntry(from: source) {
+            if $0.kind == .link { targets[$0.path] = $0.linkTarget }
+        }
+        self.init { [targets] in targets[$0] }
+    }
+
+    /// Where the path leads; `nil` if that is outside `/work`, or the links form a loop.
+    package func resolve(_ path: TreePath) -> Route? {
+        var route = Route(end: .root, links: [])
+        var rest = Array(path.names.reversed())
+        while let name = rest.popLast() {
+            if name == [.dot] { continue }
+            if name == [.dot, .dot] {
+                guard !route.end.isRoot else { return nil }
+                route.end = route.end.parent
+                continue
+            }
+            let next = route.end.appending(name)
+            guard let target = target(next) else {
+                route.end = next
+                continue
+            }
+            route.links.append(next)
+            let isAbsolute = target.first == .slash
+            guard route.links.count <= Self.linkCountMax,
+                let names = isAbsolute
+                    ? Self.names(inWork: target) : target.split(separator: .slash)
+            else { return nil }
+            if isAbsolute { route.end = .root }
+            rest += names.reversed()
+        }
+        return route
+    }
+
+    /// The names that follow `/work` in an absolute path; `nil` if it does not begin so.
+    static func names(inWork path: [UInt8]) -> [ArraySlice<UInt8>]? {
+        let names = path.split(separator: .slash).filter { $0 != [.dot] }
+        guard names.first?.elementsEqual(TaskFiles.directory.utf8.dropFirst()) == true else {
+            return nil
+        }
+        return Array(names.dropFirst())
+    }
+}

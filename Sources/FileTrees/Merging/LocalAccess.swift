@@ -1,0 +1,67 @@
+import Glibc
+
+/// The mode and owner that a task's file would have if the program had run on this machine.
+///
+/// Tasks run with the umask 022. A mode that this can explain is derived again from the local umask, or
+/// from the file that is overwritten. Any other mode was the program's choice.
+struct LocalAccess {
+    private let mode: mode_t
+    private var owner: FileOwner?
+
+    private static let usualModes: Set<mode_t> = [0o644, 0o755]
+
+    /// The access of a file that takes a name; `nil` if `creationMode` settles it.
+    init?(
+        of entry: TreeEntry, replacing name: [UInt8], in folder: OutputFolder,
+        _ origins: FileOrigins
+    ) {
+        guard let raw = folder.file.rawStatus(of: FileName(name)), case let local = FileStatus(raw),
+            local.kind == .file, local.mode == entry.mode || !origins.wasSent(local)
+        else {
+            // The file is new, or the task had its mode and changed that.
+            guard Self.isChosen(entry.mode) else { return nil }
+            mode = entry.mode
+            return
+        }
+        owner = FileOwner(user: raw.st_uid, group: raw.st_gid)
+        if Self.usualModes.contains(entry.mode) {
+            let becomesProgram = entry.mode & 0o100 != 0 && local.mode & 0o100 == 0
+            mode = local.mode | (becomesProgram ? (local.mode & 0o444) >> 2 : 0)
+        } else {
+            mode = entry.mode & (local.mode | 0o1711)
+        }
+    }
+
+    /// The mode that the program will have asked for; the kernel applies the umask or a default ACL.
+    static func creationMode(for mode: mode_t) -> mode_t {
+        usualModes.contains(mode) ? mode | 0o022 : mode
+    }
+
+    /// Gives a folder that was created with `creationMode`, and open to its owner, its mode and time.
+    static func settle(folder: OpenFile, as entry: TreeEntry) -> Bool {
+        var status = stat()
+        guard fstat(folder.descriptor, &status) == 0 else { return false }
+        let present = status.st_mode & 0o7777
+        let mode =
+            isChosen(entry.mode)
+            ? entry.mode | present & S_ISGID : present & ~0o700 | entry.mode & 0o700
+        return (mode == present || fchmod(folder.descriptor, mode) == 0)
+            && futimens(folder.descriptor, FileClock.times(modified: entry.modifiedNanoseconds))
+                == 0
+    }
+
+    /// Sets the mode, and the owner as far as this user may.
+    func apply(to file: OpenFile) -> Bool {
+        var mode = mode
+        if let owner, fchown(file.descriptor, owner.user, owner.group) != 0,
+            fchown(file.descriptor, .max, owner.group) != 0
+        {
+            // The rights of the file's group must not go to another one.
+            mode = mode & ~0o070 | mode & (mode << 3) & 0o070
+        }
+        return fchmod(file.descriptor, mode) == 0
+    }
+
+    /// Whether only `chmod` can have given a task's file this mode.
+    private static func isChosen(_ mode: mode_t) -> Bool { mode & 0o1022 != 0 }
+}

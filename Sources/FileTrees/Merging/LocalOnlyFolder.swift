@@ -1,0 +1,70 @@
+/// A kind of folder that only works where it was made, so that a task's version would break it.
+package enum LocalOnlyFolder: Hashable, Sendable {
+    /// A Python virtual environment.
+    case virtualEnvironment
+    /// A conda environment.
+    case condaEnvironment
+    /// The build folder of CMake or Meson.
+    case build
+    /// The `.git` of a submodule or of a repository inside the project.
+    case repository
+    /// `__pycache__`, or a folder with a `CACHEDIR.TAG`.
+    case cache
+
+    static let gitName = Array(".git".utf8)
+    private static let bytecodeName = Array("__pycache__".utf8)
+
+    /// The files that give each kind away; uv's environments have a cache's too.
+    private static let markers: [(path: String, kind: LocalOnlyFolder)] = [
+        ("pyvenv.cfg", .virtualEnvironment), ("conda-meta/history", .condaEnvironment),
+        ("conda-meta", .condaEnvironment), ("CMakeCache.txt", .build),
+        ("meson-private/coredata.dat", .build), ("CACHEDIR.TAG", .cache),
+    ]
+
+    /// Whether it is worth looking at what has the entry's place.
+    static func mayBe(_ entry: TreeEntry) -> Bool {
+        entry.kind == .folder || entry.path.name == gitName
+    }
+
+    /// The kind of a local folder; `nil` for an ordinary one, and for one that was sent or downloaded.
+    init?(at path: [UInt8], origins: FileOrigins) {
+        let name = Array(path[TreePath(unchecked: path).nameStart...])
+        guard let folder = OpenFile.workingDirectory.openFolder(FileName(path), follows: true)
+        else {
+            guard name == Self.gitName,
+                let file = OpenFile.workingDirectory.status(of: FileName(path)),
+                !origins.wasDownloaded(file)
+            else { return nil }
+            self = .repository
+            return
+        }
+        switch name {
+        case Self.gitName:
+            guard Self.hasFile(in: folder, otherThan: { origins.wasDownloaded($0) }) else {
+                return nil
+            }
+            self = .repository
+        case Self.bytecodeName:
+            guard Self.hasFile(in: folder, otherThan: origins.isKnown) else { return nil }
+            self = .cache
+        default:
+            let found = Self.markers.lazy.compactMap { marker in
+                folder.status(of: FileName(marker.path)).map { (status: $0, kind: marker.kind) }
+            }
+            guard let marker = found.first, !origins.isKnown(marker.status) else { return nil }
+            self = marker.kind
+        }
+    }
+
+    private static func hasFile(in folder: OpenFile, otherThan isOurs: (FileStatus) -> Bool) -> Bool
+    {
+        guard var listing = FolderListing(folder, countMax: Int(TreeLimits.entryCountMax)) else {
+            return true
+        }
+        while let name = listing.next() {
+            guard let status = folder.status(of: FileName(name)) else { continue }
+            if status.kind != .folder, !isOurs(status) { return true }
+        }
+        return false
+    }
+}

@@ -1,0 +1,63 @@
+import Glibc
+
+/// Where a merge writes, by the rules of `cp`.
+struct MergeDestination {
+    /// The local folder that gets the selected entry.
+    private(set) var folder: String
+    private let path: String
+    private let subpath: TreePath
+    /// The local name of the selected entry; empty if `folder` gets its content.
+    private var name: [UInt8]
+    /// The local folder that gets the selected entry's content.
+    private let contentPath: [UInt8]
+
+    init(_ path: String, options: MergeOptions) {
+        (self.path, subpath) = (path, options.subpath)
+        let bytes = Array(path.utf8)
+        let start = bytes.lastIndex(of: .slash).map { $0 + 1 } ?? 0
+        let kind = OpenFile.workingDirectory.status(of: FileName(path), follows: true)?.kind
+        if subpath.isRoot || kind == .folder || !TreePath.isValid(Array(bytes[start...])) {
+            (folder, name) = (path, options.name ?? subpath.name)
+        } else {
+            folder = start == 0 ? "." : String(decoding: bytes[..<start], as: UTF8.self)
+            name = Array(bytes[start...])
+        }
+        let isDirect = subpath.isRoot || options.takesContent || folder != path
+        contentPath = isDirect ? bytes : Self.joined(bytes, name[...])
+    }
+
+    /// The selected entry is a folder, of which only the content is written.
+    mutating func takeContent() {
+        (folder, name) = (path, [])
+    }
+
+    /// The local name of an entry.
+    func name(of entry: TreePath) -> [UInt8] {
+        entry == subpath ? name : entry.name
+    }
+
+    /// The names that lead from `folder` to an entry.
+    func names(of entry: TreePath) -> [ArraySlice<UInt8>] {
+        (name.isEmpty ? [] : [name[...]]) + entry.names.dropFirst(subpath.names.count)
+    }
+
+    /// The local path of an entry below the selected one.
+    func localPath(below entry: TreePath) -> [UInt8] {
+        entry.names.dropFirst(subpath.names.count).reduce(contentPath, Self.joined)
+    }
+
+    /// Opens the folder, creating it and its parents if needed.
+    func open() throws(FileTreeError) -> OutputFolder {
+        let bytes = Array(folder.utf8) + [.slash]
+        for end in bytes.indices.dropFirst() where bytes[end] == .slash {
+            let path = FileName(bytes[..<end])
+            guard access(path.text, F_OK) == 0 || mkdir(path.text, 0o777) == 0 || errno == EEXIST
+            else { throw .system("create", String(decoding: bytes[..<end], as: UTF8.self)) }
+        }
+        return try .destination(folder)
+    }
+
+    private static func joined(_ path: [UInt8], _ name: ArraySlice<UInt8>) -> [UInt8] {
+        path.last == .slash ? path + name : path + [.slash] + name
+    }
+}

@@ -1,0 +1,319 @@
+import CShims
+import Glibc
+
+/// Writes a tree into a folder that holds a user's files, and loses none of them.
+///
+/// A file is written under a temporary name. Only when it is complete is its fate decided, so an edit
+/// during a long download is noticed.
+final class MergeWriter {
+    /// A file or link under its temporary name.
+    private struct Incoming {
+        let new: NewEntry
+        /// The name that it should get.
+        let name: [UInt8]
+        /// Its access, if the umask has not settled that.
+        let access: LocalAccess?
+    }
+
+    private let options: MergeOptions
+    private var destination: MergeDestination
+    private let cache: CacheUpdate?
+    private let times: LocalTimes
+    private var folders: FolderStack?
+    private var current: Incoming?
+    /// The fingerprints of what was written: links and `NAME.task` can give two entries one place.
+    private var written: Set<UInt64> = []
+    /// The links that were written.
+    private var links: [(path: String, target: [UInt8])] = []
+    private var result = MergeResult()
+
+    /// How many names beside a local entry are tried.
+    private static let besideCountMax = 10_000
+    /// How many links are checked for a target at the end.
+    private static let checkedLinkCountMax = 100_000
+
+    init(destination: String, options: MergeOptions) {
+        self.options = options
+        self.destination = MergeDestination(destination, options: options)
+        cache = options.subpath.isRoot ? options.cache.map(CacheUpdate.init) : nil
+        times = LocalTimes(editNanoseconds: options.editNanoseconds)
+    }
+
+    /// Whether the entry would change a local folder that only works as it is; if so, notes that.
+    func leavesUntouched(_ entry: TreeEntry) -> Bool {
+        guard LocalOnlyFolder.mayBe(entry), entry.path != options.subpath,
+            !options.namedPaths.contains(where: entry.path.contains)
+        else { return false }
+        let path = destination.localPath(below: entry.path)
+        guard let kind = LocalOnlyFolder(at: path, origins: options.origins) else { return false }
+        options.note(.untouched(String(decoding: path, as: UTF8.self), kind, entry.path))
+        return true
+    }
+
+    func write(_ piece: TreeReader.Piece) throws(FileTreeError) {
+        switch piece {
+        case .entry(var entry):
+            if options.takesContent, entry.kind == .folder, entry.path == options.subpath {
+                return destination.takeContent()
+            }
+            try placeCurrent()
+            if times.adjust(&entry) { options.note(.backdated) }
+            cache?.begin(entry)
+            let folders = try openFolders()
+            let parent = try folders.parent(of: entry.path)
+            let name = destination.name(of: entry.path)
+            if entry.kind == .folder {
+                folders.push(try folder(for: entry, named: name, in: parent))
+            } else {
+                current = try begin(entry, named: name, in: parent)
+            }
+        case .content(let bytes, let extent):
+            try current?.new.write(bytes)
+            cache?.add(extent)
+        }
+    }
+
+    func finish() throws(FileTreeError) -> MergeResult {
+        try placeCurrent()
+        try openFolders().closeAll()
+        cache?.commit()
+        for link in links where access(link.path, F_OK) != 0 {
+            options.note(.dangling(link.path, target: String(decoding: link.target, as: UTF8.self)))
+        }
+        return result
+    }
+
+    private func openFolders() throws(FileTreeError) -> FolderStack {
+        if let folders { return folders }
+        let opened = FolderStack(try destination.open())
+        folders = opened
+        return opened
+    }
+
+    // MARK: What may be replaced
+
+    /// Whether the task's version may take the name of a local file or link.
+    private func mayReplace(_ local: FileStatus) -> Bool {
+        guard !written.contains(local.fingerprint) else { return false }
+        if options.force || isEarlierVersion(local) { return true }
+        guard let since = options.unchangedSinceNanoseconds else { return false }
+        // A coarse timestamp is rounded down, so the change may have been later than it says.
+        return local.changedNanoseconds <= since
+            - FileClock.resolution(of: local.changedNanoseconds)
+            && cache?.recorded?.status ?? local == local
+    }
+
+    /// Whether an earlier download from the same task wrote a local file or link.
+    private func isEarlierVersion(_ local: FileStatus) -> Bool {
+        options.origins.wasDownloaded(local, by: options.author)
+            && !written.contains(local.fingerprint)
+    }
+
+    /// Whether a local file or link gives way to an entry of another kind.
+    private func givesWay(_ local: FileStatus, named name: [UInt8]) -> Bool {
+        local.kind != .folder && name != LocalOnlyFolder.gitName && options.origins.isKnown(local)
+            && mayReplace(local)
+    }
+
+    // MARK: Folders
+
+    private func folder(
+        for entry: TreeEntry, named name: [UInt8], in parent: OutputFolder
+    ) throws(FileTreeError) -> OutputFolder {
+        func create(_ name: [UInt8]) throws(FileTreeError) -> OutputFolder? {
+            let mode = LocalAccess.creationMode(for: entry.mode) | 0o700
+            var created = try parent.create(entry, named: name, mode: mode)
+            created?.closing = .settle(entry)
+            return created
+        }
+        if let created = try create(name) { return created }
+        let local = parent.file.status(of: FileName(name))
+        if local?.kind == .folder { return try parent.open(entry, named: name) }
+        if let local {
+            let link = LocalLink(named: name, in: parent, local, options.origins)
+            if let link, !link.worksInTask(at: entry.path) {
+                if let end = link.end(), end.status?.kind == .folder {
+                    var folder = try end.folder.open(entry, named: end.name)
+                    folder.localPath = parent.localPath(of: name)
+                    return folder
+                }
+            } else if givesWay(local, named: name) {
+                parent.file.remove(FileName(name))
+                if let created = try create(name) { return created }
+            }
+        }
+        for other in namesBeside(name) {
+            guard let created = try create(other) else { continue }
+            report(.differentKind, name, savedAs: other, in: parent)
+            return created
+        }
+        throw noFreeName(beside: name, in: parent)
+    }
+
+    // MARK: Files and links
+
+    /// Creates the entry under a temporary name; `nil` for a link that is there already.
+    private func begin(
+        _ entry: TreeEntry, named name: [UInt8], in parent: OutputFolder
+    ) throws(FileTreeError) -> Incoming? {
+        var (entry, name, parent) = (entry, name, parent)
+        if entry.kind == .link {
+            let (local, original) = (parent.file.linkTarget(of: FileName(name)), entry.linkTarget)
+            LocalLink.prepare(&entry)
+            // Writing it again would make the user's link one of a task.
+            guard local != original, local != entry.linkTarget else {
+                result.identicalCount += 1
+                return nil
+            }
+        } else if let local = parent.file.status(of: FileName(name)),
+            let link = LocalLink(named: name, in: parent, local, options.origins), !link.wasSent,
+            let end = link.end(), end.takesFile
+        {
+            (parent, name) = (end.folder, end.name)
+        }
+        let access = LocalAccess(of: entry, replacing: name, in: parent, options.origins)
+        let mode = access == nil ? LocalAccess.creationMode(for: entry.mode) : 0o600
+        return Incoming(
+            new: try NewEntry(entry, in: parent, named: .temporary(), mode: mode), name: name,
+            access: access)
+    }
+
+    private func complete(_ incoming: Incoming) throws(FileTreeError) {
+        let (new, name) = (incoming.new, incoming.name)
+        let access = LocalAccess(of: new.entry, replacing: name, in: new.folder, options.origins)
+        try new.complete(access: access ?? incoming.access)
+    }
+
+    private func placeCurrent() throws(FileTreeError) {
+        guard let incoming = current.take() else { return }
+        let (new, name) = (incoming.new, incoming.name)
+        let target = FileName(name)
+        let local = new.folder.file.status(of: target)
+        var isOnlyCopy = false
+        if let local {
+            guard local.kind == new.entry.kind || givesWay(local, named: name) else {
+                return try placeBeside(incoming, .differentKind)
+            }
+            guard mayReplace(local) else {
+                guard new.isIdentical(to: target, status: local) else {
+                    return try placeBeside(incoming, .changedLocally)
+                }
+                return result.identicalCount += 1
+            }
+            isOnlyCopy =
+                !options.origins.isKnown(local) && !new.isIdentical(to: target, status: local)
+        }
+        try complete(incoming)
+        guard try replace(local, at: name, by: new, keeps: isOnlyCopy) else {
+            return try renameBeside(new, name, .changedLocally)
+        }
+        if let cache, let status = new.folder.file.status(of: target) {
+            cache.replace(with: status)
+        }
+    }
+
+    /// Gives the entry the name of a local one; `false` if that has changed since it was judged.
+    private func replace(
+        _ local: FileStatus?, at name: [UInt8], by new: NewEntry, keeps: Bool
+    ) throws(FileTreeError) -> Bool {
+        guard var expected = local else { return try rename(new, to: name, replaces: false) }
+        // Closing can take long on a network file system, and so can keeping, so look again.
+        func status() -> FileStatus? { new.folder.file.status(of: FileName(name)) }
+        guard keeps || status() != expected else {
+            return try rename(new, to: name, replaces: true)
+        }
+        guard options.force || status() == expected else { return false }
+        let place = try options.replaced.keep(
+            name, in: new.folder, as: destination.names(of: new.entry.path),
+            below: destination.folder)
+        // A further hard link moves the ctime.
+        let present = status()
+        expected.changedNanoseconds = present?.changedNanoseconds ?? 0
+        guard options.force || present == expected else { return false }
+        defer { options.note(.replaced(new.folder.localPath(of: name), keptIn: place)) }
+        return try rename(new, to: name, replaces: true)
+    }
+
+    /// Puts the entry beside the local one, in the place of what an earlier merge put there.
+    private func placeBeside(
+        _ incoming: Incoming, _ reason: MergeConflict.Reason
+    ) throws(FileTreeError) {
+        let (new, name) = (incoming.new, incoming.name)
+        var earlier: (name: [UInt8], status: FileStatus)?
+        for other in namesBeside(name) {
+            guard let status = new.folder.file.status(of: FileName(other)) else { break }
+            if new.isIdentical(to: FileName(other), status: status) {
+                written.insert(status.fingerprint)
+                return report(reason, name, savedAs: other, in: new.folder)
+            }
+            if isEarlierVersion(status) { earlier = (other, status) }
+        }
+        try complete(incoming)
+        if let earlier, try replace(earlier.status, at: earlier.name, by: new, keeps: false) {
+            return report(reason, name, savedAs: earlier.name, in: new.folder)
+        }
+        try renameBeside(new, name, reason)
+    }
+
+    private func renameBeside(
+        _ new: NewEntry, _ name: [UInt8], _ reason: MergeConflict.Reason
+    ) throws(FileTreeError) {
+        for other in namesBeside(name) where try rename(new, to: other, replaces: false) {
+            return report(reason, name, savedAs: other, in: new.folder)
+        }
+        throw noFreeName(beside: name, in: new.folder)
+    }
+
+    /// Gives the entry its name; `false` if that is taken and may not be replaced.
+    private func rename(
+        _ new: NewEntry, to name: [UInt8], replaces: Bool
+    ) throws(FileTreeError) -> Bool {
+        let (folder, target) = (new.folder.descriptor, FileName(name))
+        let outcome =
+            replaces
+            ? renameat(folder, new.name.text, folder, target.text)
+            : magpie_rename_new(folder, new.name.text, target.text)
+        guard outcome == 0 else {
+            if errno == EEXIST { return false }
+            throw .system("write", new.folder.localPath(of: name))
+        }
+        new.keep()
+        result.writtenCount += 1
+        if let status = new.folder.file.status(of: target) {
+            written.insert(status.fingerprint)
+            options.origins.recordDownload(status, by: options.author)
+        }
+        if new.entry.kind == .link, links.count < Self.checkedLinkCountMax {
+            links.append((new.folder.localPath(of: name), new.entry.linkTarget))
+        }
+        return true
+    }
+
+    // MARK: Conflicts
+
+    private func namesBeside(_ name: [UInt8]) -> some Sequence<[UInt8]> {
+        let suffix = options.conflictSuffix.utf8.prefix(128).filter { $0 != .slash && $0 != 0 }
+        return (1...Self.besideCountMax).lazy.map { number in
+            let ending = suffix + (number == 1 && !suffix.isEmpty ? "" : ".\(number)").utf8
+            return name.prefix(TreeLimits.nameSizeBytesMax - ending.count) + ending
+        }
+    }
+
+    private func report(
+        _ reason: MergeConflict.Reason, _ name: [UInt8], savedAs other: [UInt8],
+        in folder: OutputFolder
+    ) {
+        result.conflictCount += 1
+        options.conflict(
+            MergeConflict(
+                path: folder.localPath(of: name), savedAs: folder.localPath(of: other),
+                reason: reason))
+    }
+
+    private func noFreeName(beside name: [UInt8], in folder: OutputFolder) -> FileTreeError {
+        FileTreeError(
+            .limit,
+            "\(FileTreeError.quoted(folder.localPath(of: name))) already has "
+                + "\(Self.besideCountMax) other versions beside it; remove some")
+    }
+}

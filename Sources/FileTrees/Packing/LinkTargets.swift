@@ -1,0 +1,72 @@
+/// Widens a selection of a task's folder by what its links lead to, so that they work elsewhere too.
+///
+/// A link that was asked for always brings its target. A link that is only inside a selected folder does
+/// not bring one of the task's inputs, which may be a whole data set.
+package struct LinkTargets {
+    private let folder: String
+    private let baseline: String
+
+    /// How often the links inside targets are followed in turn; each time takes a walk.
+    private static let roundsMax = 8
+
+    /// Names a task's folder, and the baseline of its inputs.
+    package init(in folder: String, baseline: String) {
+        (self.folder, self.baseline) = (folder, baseline)
+    }
+
+    /// The selection with the targets of its links; one of changed files stays as it is.
+    package func adding(to selection: PackSelection) throws -> PackSelection {
+        var globs: DownloadGlobs
+        switch selection {
+        case .all, .changed: return selection
+        case .matching(let patterns): globs = patterns
+        case .below(let path):
+            guard !path.isRoot else { return selection }
+            globs = DownloadGlobs(path: path)
+        }
+        let resolver = LinkResolver(target: target(of:))
+        var routes = globs.literalPaths.compactMap(resolver.resolve)
+        // Links that are only on the way to a target do not bring all that they lead to.
+        var passed: Set<TreePath> = []
+        for round in 0...Self.roundsMax {
+            var isWider = round == 0
+            for route in routes {
+                // A link to a folder above it would bring everything.
+                guard let link = route.links.first, !route.end.contains(link) else { continue }
+                passed.formUnion(route.links)
+                isWider = globs.add(route.end) || isWider
+            }
+            guard isWider, round < Self.roundsMax else { break }
+            routes = try self.routes(ofLinksIn: globs, resolver)
+        }
+        for link in passed { globs.add(link) }
+        return .matching(globs)
+    }
+
+    /// The routes of the selected links that bring their targets.
+    private func routes(
+        ofLinksIn globs: DownloadGlobs, _ resolver: LinkResolver
+    ) throws -> [LinkResolver.Route] {
+        var options = PackOptions()
+        options.isUntrusted = true
+        options.selection = .matching(globs)
+        var found: [(route: LinkResolver.Route, isAskedFor: Bool)] = []
+        try SelectedWalk([PackSource(path: folder)], options: options).run { item in
+            guard item.status.kind == .link, let route = resolver.resolve(item.path) else { return }
+            found.append((route, !globs.matches(item.path.parent, isFolder: true)))
+        }
+        let inputs = StampReader(path: baseline)
+        var latestInput: TreePath?
+        return found.sorted { $0.route.end < $1.route.end }.compactMap { route, isAskedFor in
+            if inputs.stamp(of: route.end) != nil { latestInput = route.end }
+            return isAskedFor || route.end != latestInput ? route : nil
+        }
+    }
+
+    /// Reads a link without following any on the way, whatever a running task renames.
+    private func target(of path: TreePath) -> [UInt8]? {
+        let top = OpenFile.workingDirectory.enterFolder(FileName(folder))
+        return path.parent.names.reduce(top) { $0?.enterFolder(FileName($1)) }?
+            .linkTarget(of: FileName(path.name))
+    }
+}

@@ -1,0 +1,82 @@
+/// Tells the local files that a task was sent, or that a download wrote, from the user's other files.
+///
+/// It knows a file by its status, so only until anything changes it.
+package final class FileOrigins {
+    /// A local file that is newer than the copy that was sent.
+    package struct Edit: Hashable, Sendable {
+        /// Its path in the task's inputs.
+        package let path: TreePath
+        /// Its mtime, since 1970.
+        package let nanoseconds: Int64
+    }
+
+    private let upload: UploadCache?
+    private let ledger: DownloadLedger
+    private lazy var sent: Set<UInt64> = {
+        var fingerprints: Set<UInt64> = []
+        forEachSent { fingerprints.insert($0.status.fingerprint) }
+        return fingerprints
+    }()
+
+    /// Reads nothing until it is asked.
+    ///
+    /// - Parameters:
+    ///   - upload: The cache as the task's upload left it.
+    ///   - ledgerFolder: An existing folder in which downloads are recorded.
+    package init(upload: UploadCache? = nil, ledgerFolder: String? = nil) {
+        self.upload = upload
+        ledger = DownloadLedger(folder: ledgerFolder)
+    }
+
+    /// The earliest edit of a sent file, in a folder that corresponds to the top of the inputs.
+    package func firstEdit(in path: String) -> Edit? {
+        guard let folder = OpenFile.workingDirectory.openFolder(FileName(path), follows: true)
+        else { return nil }
+        var first: Edit?
+        forEachSent { stamp in
+            guard stamp.status.kind == .file, !Self.isLog(stamp.path),
+                let status = folder.status(of: FileName(stamp.path.bytes), follows: true),
+                status.kind == .file, status.modifiedNanoseconds > stamp.status.modifiedNanoseconds,
+                status.modifiedNanoseconds < first?.nanoseconds ?? .max, !wasDownloaded(status)
+            else { return }
+            first = Edit(path: stamp.path, nanoseconds: status.modifiedNanoseconds)
+        }
+        return first
+    }
+
+    func wasSent(_ status: FileStatus) -> Bool { sent.contains(status.fingerprint) }
+
+    /// Whether a download wrote the file; with an author, one of that author's files.
+    func wasDownloaded(_ status: FileStatus, by author: String? = nil) -> Bool {
+        guard let recorded = ledger.author(of: status) else { return false }
+        return author.map { Self.hash($0) == recorded } ?? true
+    }
+
+    /// Whether the file's content has been somewhere else than on this machine.
+    func isKnown(_ status: FileStatus) -> Bool { wasDownloaded(status) || wasSent(status) }
+
+    func recordDownload(_ status: FileStatus, by author: String) {
+        // An edit within this tick would leave both times as they are.
+        guard status.kind == .link || status.modifiedNanoseconds != status.changedNanoseconds
+        else { return }
+        ledger.add(status, author: Self.hash(author))
+    }
+
+    /// Writes the records of downloads to the disk.
+    func save() { ledger.save() }
+
+    private func forEachSent(_ body: (Stamp) -> Void) {
+        guard let upload else { return }
+        let reader = StampReader(path: upload.path)
+        while let stamp = reader.next() { body(stamp) }
+    }
+
+    /// Logs grow while a task runs, often with its own output, and nothing is built from them.
+    private static func isLog(_ path: TreePath) -> Bool {
+        [".log", ".out", ".err"].contains { path.bytes.suffix(4).elementsEqual($0.utf8) }
+    }
+
+    private static func hash(_ author: String) -> UInt64 {
+        TreePath(unchecked: Array(author.utf8)).stableHash
+    }
+}

@@ -1,0 +1,102 @@
+import Glibc
+import Model
+
+@testable import FileTrees
+
+/// What `client run --here` does with files: the folder `here` goes to `work`, and the changes come back.
+final class RoundTrip {
+    let scratch: Scratch
+    /// What the latest merge noted, with paths relative to `here`.
+    private(set) var notes: [String] = []
+    private let store = TestStore()
+    private var since: Int64 = 0
+    private var number = 0
+
+    init() throws {
+        scratch = try Scratch()
+        try scratch.shell("mkdir here outside ledger")
+    }
+
+    private var cache: UploadCache { UploadCache(path: scratch["cache"]) }
+    private var sent: UploadCache { UploadCache(path: scratch["sent"]) }
+
+    /// Runs a script in the user's folder.
+    @discardableResult
+    func local(_ script: String) throws -> String {
+        try scratch.shell("umask 022; cd here; \(script)")
+    }
+
+    /// Begins a new task.
+    func send() throws {
+        since = scratch.settle()
+        number += 1
+        var options = PackOptions()
+        options.cache = cache
+        let source = PackSource(path: scratch["here"], usesIgnoreRules: true)
+        let tree = try TreePacker.pack([source], into: store, options: options).tree
+        cache.freeze(as: sent)
+        try scratch.shell("rm -rf node; mkdir -p node/work")
+        var unpacking = UnpackOptions()
+        unpacking.baselinePath = scratch["baseline"]
+        try TreeUnpacker.unpack(
+            tree.digest, from: store.blobs, into: scratch["node/work"], options: unpacking)
+    }
+
+    /// Runs a script as the task.
+    func task(_ script: String) throws {
+        try scratch.shell("umask 022; cd node/work; \(script)")
+    }
+
+    /// Merges the task's changes, as a new client process would.
+    func fetch(_ adjust: (inout MergeOptions) throws -> Void = { _ in }) throws {
+        let outputs = try store.pack(scratch["node/work"]) {
+            $0.selection = .changed(baseline: scratch["baseline"])
+        }
+        var options = MergeOptions()
+        options.origins = FileOrigins(upload: sent, ledgerFolder: scratch["ledger"])
+        (options.unchangedSinceNanoseconds, options.author) = (since, "task \(number)")
+        options.editNanoseconds = options.origins.firstEdit(in: scratch["here"])?.nanoseconds
+        var lines: [String] = []
+        options.conflict = { lines.append("beside \($0.savedAs)") }
+        options.note = {
+            switch $0 {
+            case .replaced(let path, _): lines.append("replaced \(path)")
+            case .untouched(let path, let kind, _): lines.append("\(kind) \(path)")
+            case .dangling(let path, _): lines.append("dangling \(path)")
+            case .backdated: lines.append("backdated")
+            }
+        }
+        try adjust(&options)
+        defer { notes = lines.map { $0.replacing(scratch["here/"], with: "") } }
+        try TreeUnpacker.merge(
+            outputs.tree.digest, from: store.blobs, into: scratch["here"], options: options)
+    }
+
+    /// A whole run.
+    func run(_ script: String) throws {
+        try send()
+        try task(script)
+        try fetch()
+    }
+
+    /// The user's folder, without `.magpie` and ignore files.
+    var files: String { get throws { try scratch.visibleSummary("here") } }
+
+    /// The old versions that were kept, sorted.
+    var kept: String {
+        get throws {
+            try scratch.summary("here").split(separator: " ").compactMap {
+                $0.wholeMatch(of: /\.magpie\/replaced\/[^\/]+\/(.*[^\/])/).map { String($0.1) }
+            }.sorted().joined(separator: " ")
+        }
+    }
+}
+
+extension Scratch {
+    /// The summary without `.magpie` and ignore files.
+    func visibleSummary(_ folder: String) throws -> String {
+        try summary(folder).split(separator: " ")
+            .filter { !$0.hasPrefix(".magpie") && !$0.hasPrefix(".gitignore") }
+            .joined(separator: " ")
+    }
+}
