@@ -74,7 +74,7 @@ groups:
 
       - alert: MagpieNodeUnhealthy
         expr: >-
-          magpie_health_finding{code=~"no_lease|lock_stalled|disk_failing|blob_store_full|vote_lost|clock_skew|not_member"} == 1
+          magpie_health_finding{code=~"no_lease|lock_stalled|disk_failing|runtime_failing|memory_low|blob_store_full|vote_lost|clock_skew|not_member"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:

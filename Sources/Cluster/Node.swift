@@ -170,6 +170,7 @@ package struct Node: Sendable {
         case .pressure(let pressure):
             scheduler.pressureReported(pressure)
             pending.tickets.watch(at: now)
+            announceTroubles(at: now, emit: emit)
             if arrays.sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
             let lost = ReleasedClaims.markLost(scheduler.holders, table, membership, lock)
             perform(lost, at: now, emit: emit)

@@ -13,6 +13,7 @@ export const lockRole = (node) => (node.leader ? "leader" : node.voter ? "voter"
 
 /** @param {ClusterNode} node */
 export function nodeRemark(node) {
+  if (node.problems?.length) return node.problems.join(", ").replaceAll("_", " ");
   if (node.drain) return [node.state !== "alive" && node.drain.state, node.drain.reason].filter(Boolean).join(": ");
   return node.state === "alive" && !node.eligible ? "takes no tasks" : "";
 }
@@ -23,7 +24,7 @@ export function nodeRemark(node) {
  */
 export function byAttention(nodes) {
   const rank = (/** @type {ClusterNode} */ node) =>
-    (!isMember(node) ? 3 : node.state !== "alive" ? 0 : node.drain ? 1 : 2);
+    (!isMember(node) ? 3 : node.state !== "alive" || node.problems?.length ? 0 : node.drain ? 1 : 2);
   return [...nodes].sort((a, b) => rank(a) - rank(b));
 }
 
@@ -50,8 +51,13 @@ export const countedResources = (node) =>
 /** Explains the gauges. */
 export const gaugeKey = () => h("span.key", meter(1), "reserved", meter(0, 1), "used");
 
-/** @param {ClusterNode[]} nodes */
-export function nodeTable(nodes) {
+/**
+ * Versions are shown while they differ.
+ * @param {ClusterNode[]} nodes
+ * @param {ClusterNode[]} all the whole cluster, if only some of it is listed
+ */
+export function nodeTable(nodes, all = nodes) {
+  const isMixed = new Set(all.filter(isMember).map((node) => node.version)).size > 1;
   /** @type {(import("./widgets.js").Column<ClusterNode> | false)[]} */
   const columns = [
     ["Node", "", (node) => [
@@ -63,6 +69,7 @@ export function nodeTable(nodes) {
     ["Tasks", "small number wide", (node) => number(node.running)],
     ["Cores", "resource", (node) => gauge(node, "cpus")],
     ["Memory", "resource wide", (node) => gauge(node, "memory")],
+    isMixed && ["Version", "small muted", (node) => node.version],
     nodes.some(countedResources) && ["Other", "short wider", countedResources],
     isAdmin() && ["Action", "action wide", nodeButton],
   ];

@@ -23,14 +23,15 @@ const DRAIN_WAITS = {
 };
 
 /**
- * The nodes that have every word of a search in their name, address, state, role or labels.
+ * The nodes that have every word of a search in their name, address, state, role, version or labels.
  * @param {ClusterNode[]} nodes
  * @param {string} search
  */
 export function matchingNodes(nodes, search = "") {
   const words = search.toLowerCase().split(/\s+/);
   return nodes.filter((node) => {
-    const text = [node.name, node.address, nodeState(node), lockRole(node), ...node.labels].join(" ").toLowerCase();
+    const text = [node.name, node.address, nodeState(node), lockRole(node), node.version, ...node.labels]
+      .join(" ").toLowerCase();
     return words.every((word) => text.includes(word));
   });
 }
@@ -47,7 +48,7 @@ export function nodesView(route) {
       // Rows that are all in view stay in their places.
       const { shown, pager } = paged(matches.length > PAGE_SIZE ? byAttention(matches) : matches, PAGE_SIZE, route);
       return [
-        shown.length > 0 ? nodeTable(shown) : empty("No node matches. Change the search."),
+        shown.length > 0 ? nodeTable(shown, nodes) : empty("No node matches. Change the search."),
         pager,
         nodes.length === 1 &&
           empty("To add a machine, get a token from 'daemon token' and run there:", `daemon join ${nodes[0].address}`),

@@ -13,7 +13,7 @@ type ClusterNode = Amount & {
   id: string; name: string; address: string; state: string; version: string; labels: string[];
   eligible: boolean; voter: boolean; leader: boolean; running: number;
   resources?: Record<string, { used: number; total: number }>;
-  reserved?: Amount; used?: Amount; drain?: Drain;
+  reserved?: Amount; used?: Amount; drain?: Drain; problems?: string[];
 };
 type Overview = { node: string; tasks: Counts; queued: number; running: number; nodes: ClusterNode[] };
 

@@ -9,6 +9,11 @@ package struct DurableDamage: Hashable, Sendable {
     /// Where the damaged file is kept, when a new one was made of what could be read.
     package var keptAs: String?
 
+    /// What to do with a data directory from which no node can start.
+    package static let remedy =
+        "keep the data directory, which may be the last copy of its tasks and files; if other nodes "
+        + "are running, join again with a new --data-dir; otherwise restore a backup beside it"
+
     /// No damage.
     package init() {}
 
@@ -44,9 +49,9 @@ package struct DurableDamage: Hashable, Sendable {
         if concernsLock {
             sentences.append(
                 "this node is no longer a voter in the lock because its Raft state is "
-                    + "incomplete; the other voters replace it, and it keeps running tasks. To "
-                    + "make it a voter again, run 'daemon leave' and join with an empty data "
-                    + "directory. If it was the only voter, run: daemon recover-lock")
+                    + "incomplete. Keep its data directory, which may be the last copy. Other "
+                    + "voters replace it, and it keeps running tasks. If it was the only voter, or "
+                    + "the others are permanently lost, run: daemon recover-lock")
         }
         return sentences
     }

@@ -54,9 +54,8 @@ extension DurableStore {
     private static func checkIdentity(_ damage: DurableDamage, _ path: String) throws {
         guard damage.concernsIdentity else { return }
         throw StartFailure(
-            "\(path): the record of this node's cluster membership is corrupt; move the data "
-                + "directory away and join again with an empty one (the other nodes have copies "
-                + "of this node's tasks)")
+            "\(path): the record of this node's cluster membership is corrupt; "
+                + DurableDamage.remedy)
     }
 
     // MARK: Reading

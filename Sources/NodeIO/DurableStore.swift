@@ -81,8 +81,7 @@ package final class DurableStore: @unchecked Sendable {
             case DatabaseError.SQLITE_BUSY, DatabaseError.SQLITE_LOCKED:
                 "another program has it open; stop that program"
             default:
-                "the file is corrupt; move the data directory away and join again (the other "
-                    + "nodes have copies of this node's tasks)"
+                "the file is corrupt; \(DurableDamage.remedy)"
             }
         var failure = StartFailure(
             "\(path): could not open the node's database (\(cause)); \(remedy)")

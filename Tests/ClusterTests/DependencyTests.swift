@@ -46,7 +46,9 @@ import Testing
         #expect(try cluster.add(.files)?.refusal == nil)
         cluster.run(for: .seconds(2))
         for spec in [after(1), FileCluster.array(2, on: 9)] {
-            #expect(cluster.submit(2, spec)?.refusal?.message.contains("version: node2;") == true)
+            #expect(
+                cluster.submit(2, spec)?.refusal?.message.contains("version: node2 (0.1.0);")
+                    == true)
         }
         #expect(cluster.submit(3, FileCluster.spec(on: 9))?.refusal == nil)
         cluster[2].features = .arrays

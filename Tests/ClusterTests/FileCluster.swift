@@ -11,6 +11,8 @@ final class FileCluster {
     final class Machine {
         var core: RunningNode?
         var features: FeatureLevel
+        /// Changes when the disk is restored elsewhere.
+        var identity: MachineID?
         var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
         var trees: Set<BlobDigest> = []
         /// Whether fetches are never answered.
@@ -39,6 +41,7 @@ final class FileCluster {
     private let isReadable: Bool
     private let mutation: NodeMutation?
     private let history: HistoryLimits
+    private let configure: (Int, inout NodeConfiguration) -> Void
     private var events: [(node: Int, event: NodeEvent)] = []
     private var counter: UInt64 = 0
 
@@ -48,8 +51,10 @@ final class FileCluster {
     /// Forms a cluster; the nodes in `older` announce no feature level.
     init(
         _ count: Int, older: Set<Int> = [], mutation: NodeMutation? = nil, isReadable: Bool = false,
-        history: HistoryLimits = HistoryLimits()
+        history: HistoryLimits = HistoryLimits(),
+        configure: @escaping (Int, inout NodeConfiguration) -> Void = { _, _ in }
     ) throws {
+        self.configure = configure
         self.isReadable = isReadable
         self.mutation = mutation
         self.history = history
@@ -102,7 +107,8 @@ final class FileCluster {
         var boot = NodeBoot(
             image: image, key: NodeKey(seed: Array(repeating: UInt8(index + 1), count: 32)),
             bootID: BootID(counter), seed: counter, containers: finding,
-            machine: MachineID(UInt64(index + 1)), machineBoot: MachineBoot(1), wallTime: wall)
+            machine: machine.identity ?? MachineID(UInt64(index + 1)), machineBoot: MachineBoot(1),
+            wallTime: wall)
         boot.isKeyNew = origin != .resume
         var configuration = NodeConfiguration(
             name: "node\(index)", advertise: FileCluster.address(index),
@@ -110,9 +116,11 @@ final class FileCluster {
         configuration.profile = .local
         configuration.labels = ["node=\(index)"]
         configuration.features = machine.features
+        if machine.features < .release3 { configuration.version = "0.1.0" }
         configuration.mutation = mutation
         configuration.history = history
         if isReadable { configuration.signatures = UnencryptedSignatures() }
+        configure(index, &configuration)
         machine.core = RunningNode(
             try Node(boot: boot, configuration: configuration, origin: origin, at: now))
         machine.blobCommands = []

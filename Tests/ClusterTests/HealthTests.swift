@@ -49,7 +49,7 @@ extension FileCluster {
             try $0.add()
             $0.run(for: .seconds(1))
         },
-        Row(testDescription: "an older node", older: [2], codes: "mixed_versions"),
+        Row(testDescription: "an older node", older: [2], codes: "mixed_versions state_unknown"),
         Row(testDescription: "a dead voter", codes: "node_dead!", margin: 0) { stop(2, in: $0) },
         Row(
             testDescription: "a minority", codes: "no_quorum! node_dead!", margin: -1,

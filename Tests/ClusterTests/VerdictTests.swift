@@ -65,7 +65,7 @@ import Testing
 
     // MARK: What is known
 
-    @Test func `a node that is asked knows its disk, and claims nothing of others`() throws {
+    @Test func `a node that is asked knows its disk, and what others report`() throws {
         var pair = try JoiningPair.working()
         // Nobody takes it, but a full disk would not even take it in.
         var pressure = MachinePressure(memoryAvailableBytes: 0, isDiskFull: false)
@@ -73,11 +73,14 @@ import Testing
         submit(TaskSpec(command: ["true"]), to: 0, of: &pair)
         pressure.isDiskFull = true
         pair.tell(0, .pressure(pressure))
+        pair.run(for: .seconds(2))
         #expect(
             verdicts(of: 0, in: pair)
                 == [
-                    "node0": "the node's disk is full or not writable",
-                    "node1": "no known obstacle",
+                    "node0":
+                        "the node can't write to its data directory: the disk is full or failing",
+                    "node1":
+                        "the node has no room: other programs have used up the machine's memory",
                 ])
     }
 
@@ -116,10 +119,10 @@ import Testing
         Wish(
             name: "too much", ask: { $0.resources.cpuMillis = 100_000 },
             words: ", like 1 more, is too small"),
-        // The other node may allow it.
         Wish(
             name: "a volume",
-            ask: { $0.volumes = [VolumeMount(source: "/v", target: "/v", isReadOnly: false)] }),
+            ask: { $0.volumes = [VolumeMount(source: "/v", target: "/v", isReadOnly: false)] },
+            words: ", like 1 more, does not allow the volume /v"),
     ])
     func `a task that no node can run is taken in, and that is said`(row: Wish) throws {
         var pair = try JoiningPair.working()

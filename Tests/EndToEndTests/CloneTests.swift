@@ -27,7 +27,7 @@ struct CloneTests {
             #expect(result.code == 1)
             for words in [
                 "another daemon with this node's key has been running at \(original.address) since 20",
-                "stop one of the two", "'daemon join' with an empty --data-dir",
+                "stop one of the two", "'daemon join' with a new --data-dir",
             ] {
                 #expect(result.errors.contains(words), "\(result.errors)")
             }

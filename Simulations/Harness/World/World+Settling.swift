@@ -127,6 +127,7 @@ extension World {
                     return "\(machine.name) shows \(member.name) running "
                         + "\(member.runningCount) tasks"
                 }
+                if let reason = unsettledDisk(of: member, shownBy: machine) { return reason }
                 if member.version != version(of: known) {
                     return "\(machine.name) shows \(member.name) at version "
                         + member.version

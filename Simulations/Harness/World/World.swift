@@ -327,6 +327,7 @@ package final class World {
                 MachinePressure(
                     memoryAvailableBytes: scenario.capacity(of: machine.index).memoryBytes,
                     isDiskFull: machine.disk.isFull)))
+        checkAdvertisedDisk(of: machine)
         if !isStudy { measureContainers(of: machine) }
         pollUse(of: machine)
         queue.insert(

@@ -26,6 +26,9 @@ struct NodesListCommand: AsyncParsableCommand {
 
             STATE is 'draining' or 'drained' for a live node that is out of service, and for \
             example 'dead,drained' while it is down. REASON is the note given to 'client nodes drain'.
+
+            VERSION appears when the nodes run different releases, and PROBLEMS when a node reports \
+            one, such as a full disk; 'client health' gives the remedy.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -49,11 +52,18 @@ struct NodesListCommand: AsyncParsableCommand {
     static func table(_ nodes: [NodeView], isWide: Bool) -> Table {
         let hasResources = nodes.contains { $0.resources?.isEmpty == false }
         let hasReasons = nodes.contains { $0.drain?.reason != nil }
+        let hasProblems = nodes.contains { $0.problems?.isEmpty == false }
+        // A daemon that reports no node's problems also takes release 0.2.0 for 0.1.0.
+        let isDaemonOlder = nodes.allSatisfy { $0.problems == nil }
+        let current = nodes.filter { $0.state != "left" && $0.state != "evicted" }
+        let hasVersions = !isWide && Set(current.map(\.version)).count > 1
         var table = Table(
             header: ["NAME", "STATE", "ADDRESS", "LOCK", "TASKS", "LOAD", "CPUS", "MEMORY"]
                 + (isWide ? ["ELIGIBLE", "INCARNATION", "VERSION", "LABELS", "ID", "EVICTED"] : [])
-                + (hasResources ? ["RESOURCES"] : []) + (hasReasons ? ["REASON"] : []))
+                + (hasResources ? ["RESOURCES"] : []) + (hasReasons ? ["REASON"] : [])
+                + (hasVersions ? ["VERSION"] : []) + (hasProblems ? ["PROBLEMS"] : []))
         for node in nodes {
+            let version = isDaemonOlder && node.version == "0.1.0" ? "0.1.0/0.2.0" : node.version
             var row = [
                 node.name, state(of: node), node.address,
                 node.leader ? "leader" : node.voter ? "voter" : "-", "\(node.running)",
@@ -61,7 +71,7 @@ struct NodesListCommand: AsyncParsableCommand {
             ]
             if isWide {
                 row += [
-                    node.eligible ? "yes" : "no", "\(node.incarnation)", node.version,
+                    node.eligible ? "yes" : "no", "\(node.incarnation)", version,
                     node.labels.isEmpty ? "-" : node.labels.joined(separator: ","), node.id,
                     node.evicted.map {
                         "\(ClockZone.local.text($0, showsMilliseconds: true)) at \(node.evictedBy ?? "?")"
@@ -70,6 +80,8 @@ struct NodesListCommand: AsyncParsableCommand {
             }
             if hasResources { row.append(text(node.resources ?? [:])) }
             if hasReasons { row.append(node.drain?.reason ?? "-") }
+            if hasVersions { row.append(version) }
+            if hasProblems { row.append(problems(of: node)) }
             table.rows.append(row)
         }
         return table
@@ -78,6 +90,11 @@ struct NodesListCommand: AsyncParsableCommand {
     static func state(of node: NodeView) -> String {
         guard let drain = node.drain else { return node.state }
         return node.state == "alive" ? drain.state : "\(node.state),\(drain.state)"
+    }
+
+    private static func problems(of node: NodeView) -> String {
+        guard let problems = node.problems else { return node.state == "alive" ? "unknown" : "-" }
+        return problems.isEmpty ? "-" : problems.joined(separator: ",")
     }
 
     static func text(_ resources: [String: ResourceView]) -> String {

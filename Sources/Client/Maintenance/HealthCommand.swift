@@ -7,13 +7,14 @@ struct HealthCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "health", abstract: "Check that work can start, and how many nodes may fail.",
         discussion: """
-            Shows the cluster as the connected node sees it, with a remedy for each problem. Exits \
-            with 1 if there is a problem: no quorum, no node that accepts tasks, a dead node, \
-            clocks that disagree, or a daemon that can't be reached. Lease, disk and file store \
-            are checked on the connected node only.
+            Shows the whole cluster, with a remedy for each problem. Exits with 1 if there is a \
+            problem: no quorum, no node that accepts tasks, a dead node, clocks that disagree, a \
+            daemon that can't be reached, or a node with trouble in its lease, disk, container \
+            runtime, memory or file store.
 
             Notes do not change the exit code: drained nodes, also while they are down, suspect \
-            nodes, mixed versions, and fewer than three nodes.
+            nodes, nodes with --no-tasks, mixed versions, older nodes whose state is unknown, and \
+            fewer than three nodes.
             """)
 
     /// How the report is shown.
@@ -31,9 +32,10 @@ struct HealthCommand: AsyncParsableCommand {
         let health = try await reporting {
             let connection = try Connection(common.node)
             do {
-                return try await connection.askNewRoute(for: "report the cluster's health") {
+                let health = try await connection.askNewRoute(for: "report the cluster's health") {
                     try await connection.ask(.GET, APIPaths.clusterHealth, as: HealthView.self)
                 }
+                return HealthCommand.markingOlderDaemon(health)
             } catch let error as Unreachable {
                 return HealthCommand.report(of: error)
             }
@@ -52,6 +54,19 @@ struct HealthCommand: AsyncParsableCommand {
                 ["\(finding.severity == "note" ? "note" : "problem"): \(finding.message)"]
                     + (finding.remedy.map { ["  -> \($0)"] } ?? [])
             }
+    }
+
+    /// Release 0.2.0 counts every other node as fine, without knowing.
+    static func markingOlderDaemon(_ health: HealthView) -> HealthView {
+        guard health.unconfirmed == nil else { return health }
+        var health = health
+        health.findings.append(
+            HealthFindingView(
+                isFailure: false, code: "state_unknown",
+                message: "node \(health.node) runs release 0.2.0, which checks only its own disk, "
+                    + "and shows its version as 0.1.0",
+                remedy: "ask an upgraded node for the state of all nodes", nodes: [health.node]))
+        return health
     }
 
     /// A monitor that reads the output gets a report in the usual form, also without a daemon.

@@ -160,14 +160,14 @@ extension Membership {
                 .conflict,
                 "this node is no longer a member: a node through which it joined was evicted, or "
                     + "rotated its key, before the cluster knew all nodes that it had admitted; this "
-                    + "node's tasks run elsewhere; \(cleanUp), and 'daemon join' with an empty "
+                    + "node's tasks run elsewhere; \(cleanUp), and 'daemon join' with a new "
                     + "--data-dir and a new token to rejoin")
         }
         return Refusal(
             .conflict,
             "this node was evicted from its cluster by \(displayName(of: eviction.author)) at "
                 + "\(eviction.time); its tasks run elsewhere, and its key can never rejoin; "
-                + "\(cleanUp), and 'daemon join' with an empty --data-dir to join as a new node")
+                + "\(cleanUp), and 'daemon join' with a new --data-dir to join as a new node")
     }
 }
 

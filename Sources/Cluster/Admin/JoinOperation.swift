@@ -46,7 +46,7 @@ extension Refusal {
     /// Why a seed did not admit this node.
     init(_ refusal: JoinRefusal) {
         let advice = Refusal.newTokenAdvice
-        let rejoin = "join as a new node, with an empty --data-dir"
+        let rejoin = "join as a new node, with a new --data-dir"
         switch refusal {
         case .wrongCluster:
             self.init(

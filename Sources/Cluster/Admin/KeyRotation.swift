@@ -111,5 +111,5 @@ extension Refusal {
         .conflict,
         "another daemon has rotated this node's key and now acts as this node (a copied or stolen "
             + "data directory?); if that was not you, evict the node from another member, then join "
-            + "again with an empty --data-dir")
+            + "again with a new --data-dir")
 }

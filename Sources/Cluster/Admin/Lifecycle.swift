@@ -235,8 +235,7 @@ struct Lifecycle: Sendable {
     private static let noSuccessor = Refusal(
         .unavailable,
         "this node can't leave: no other node has taken over its vote in the lock; try again when "
-            + "other nodes are reachable (a node that has logged that it can no longer vote must "
-            + "leave and rejoin first)")
+            + "other nodes are reachable and can vote ('client health' names those that can't)")
 
     // MARK: Stopping for good
 
@@ -258,7 +257,7 @@ struct Lifecycle: Sendable {
         halt(
             because: "another daemon with this node's key has been running at \(address) since "
                 + "\(since) (a copied data directory?), and the cluster keeps the older one; stop "
-                + "one of the two, or give this one its own identity ('daemon join' with an empty "
+                + "one of the two, or give this one its own identity ('daemon join' with a new "
                 + "--data-dir)")
     }
 

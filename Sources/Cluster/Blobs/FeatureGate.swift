@@ -50,17 +50,15 @@ struct FeatureGate: Sendable {
     func refusal(of level: FeatureLevel) -> Refusal? {
         guard !isOpen(level) else { return nil }
         let names = older.filter { $0.metadata.features < level && !isForgotten($0) }
-            .map(\.name).sorted()
+            .map { "\($0.name) (\($0.metadata.release))" }.sorted()
         let feature =
             switch level {
-            case .schedules...: "schedules or tasks with a start time"
+            case .release3...: "tasks that need release 0.3.0"
+            case .schedules: "schedules or tasks with a start time"
             case .arrays: "arrays or tasks with dependencies"
             default: "tasks with files"
             }
-        var list = names.prefix(FeatureGate.namesMax).joined(separator: ", ")
-        if names.count > FeatureGate.namesMax {
-            list += " and \(names.count - FeatureGate.namesMax) more"
-        }
+        let list = NameList(names, shownMax: FeatureGate.namesMax)
         return Refusal(
             .conflict,
             "the cluster can't run \(feature) while some nodes have an older version: "

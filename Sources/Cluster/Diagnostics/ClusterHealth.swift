@@ -4,6 +4,8 @@ package import Model
 
 /// Whether work can start, how many more nodes may fail, and what is wrong, as one node sees it.
 ///
+/// Nodes advertise their own troubles, so all that are in touch give the same answer.
+///
 /// A *failure* needs a person. A *note* is planned, passing, or the operator's choice.
 package struct ClusterHealth: Hashable, Sendable {
     /// One thing that is wrong, or worth knowing.
@@ -19,6 +21,8 @@ package struct ClusterHealth: Hashable, Sendable {
             case tasksHeld = "tasks_held"
             case noLease = "no_lease"
             case diskFailing = "disk_failing"
+            case runtimeFailing = "runtime_failing"
+            case memoryLow = "memory_low"
             case blobStoreFull = "blob_store_full"
             case voteLost = "vote_lost"
             case clockSkew = "clock_skew"
@@ -29,6 +33,25 @@ package struct ClusterHealth: Hashable, Sendable {
             case votersPending = "voters_pending"
             case fewNodes = "few_nodes"
             case mixedVersions = "mixed_versions"
+            case stateUnknown = "state_unknown"
+            case noTasks = "no_tasks"
+            case runtimeUnproven = "runtime_unproven"
+            case leaving
+            case duplicateKey = "duplicate_key"
+
+            /// Whether it makes the cluster unhealthy; otherwise it is a note.
+            package var isFailure: Bool {
+                switch self {
+                case .notMember, .noQuorum, .recovering, .lockStalled, .noWorkers, .nodeDead,
+                    .tasksHeld, .noLease, .diskFailing, .runtimeFailing, .memoryLow, .blobStoreFull,
+                    .voteLost, .clockSkew:
+                    true
+                case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
+                    .mixedVersions, .stateUnknown, .noTasks, .runtimeUnproven, .leaving,
+                    .duplicateKey:
+                    false
+                }
+            }
         }
 
         /// What it is about.
@@ -39,18 +62,11 @@ package struct ClusterHealth: Hashable, Sendable {
         package let remedy: String?
         /// The names of the nodes that it is about, sorted.
         package let nodes: [String]
+        /// Whether it is a trouble that peers report of themselves, and that this node does not have.
+        package var isPeersOwn = false
 
         /// Whether it makes the cluster unhealthy; otherwise it is a note.
-        package var isFailure: Bool {
-            switch code {
-            case .notMember, .noQuorum, .recovering, .lockStalled, .noWorkers, .nodeDead,
-                .tasksHeld, .noLease, .diskFailing, .blobStoreFull, .voteLost, .clockSkew:
-                true
-            case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
-                .mixedVersions:
-                false
-            }
-        }
+        package var isFailure: Bool { code.isFailure }
     }
 
     /// The name of the node whose view this is.
@@ -61,12 +77,16 @@ package struct ClusterHealth: Hashable, Sendable {
     package let aliveCount: Int
     /// How many of those take tasks.
     package let acceptingCount: Int
+    /// How many of those run a version that would not report a full disk or a broken runtime.
+    package let unconfirmedCount: Int
     /// How many nodes vote in the lock.
     package let voterCount: Int
-    /// How many of them are alive or suspect.
+    /// How many of them are alive or suspect, and can still vote.
     package let reachableVoterCount: Int
     /// Whether the lock can grant claims, and a node would ask for them.
     package let canStartWork: Bool
+    /// Whether only this node is known to be out of touch with the lock.
+    private let isOutOfTouch: Bool
     /// Failures first, the gravest of them first.
     package let findings: [Finding]
 
@@ -81,15 +101,20 @@ package struct ClusterHealth: Hashable, Sendable {
         nodeName = node.configuration.name
         nodeCount = checks.members.count
         aliveCount = checks.members.count { $0.state.isInReach }
-        acceptingCount = checks.workers.count
+        let workers = checks.workers
+        acceptingCount = workers.count
+        unconfirmedCount = workers.count { checks.troubles(of: $0) == nil }
         voterCount = node.lock.voters.count
-        reachableVoterCount = node.lock.voters.count(where: node.membership.isReachable)
+        reachableVoterCount = checks.members.count {
+            $0.state.isInReach && node.lock.voters.contains($0.id)
+                && checks.troubles(of: $0)?.contains(.voteLost) != true
+        }
         let all = checks.findings
         findings = all.filter(\.isFailure) + all.filter { !$0.isFailure }
-        canStartWork = !all.contains {
-            [.notMember, .noQuorum, .recovering, .lockStalled, .noWorkers, .noLease].contains(
-                $0.code)
-        }
+        let own = all.filter { !$0.isPeersOwn }.map(\.code)
+        isOutOfTouch = own.contains(.noLease) || own.contains(.notMember)
+        let stops: [Finding.Code] = [.noQuorum, .recovering, .lockStalled, .noWorkers]
+        canStartWork = !isOutOfTouch && !own.contains(where: stops.contains)
     }
 
     /// Whether nothing needs a person.
@@ -101,10 +126,10 @@ package struct ClusterHealth: Hashable, Sendable {
     /// Whether work can start, as a sentence.
     package var summary: String {
         if canStartWork {
-            return "Work can start on \(acceptingCount) of \(counted(nodeCount, "node"))."
+            let doubt = unconfirmedCount > 0 ? " (\(unconfirmedCount) of them unconfirmed)" : ""
+            return "Work can start on \(acceptingCount) of \(counted(nodeCount, "node"))\(doubt)."
         }
-        let isLocal = findings.contains { $0.code == .noLease || $0.code == .notMember }
-        return isLocal
+        return isOutOfTouch
             ? "Node \(nodeName) can't confirm that work can start." : "No work can start."
     }
 
@@ -124,7 +149,9 @@ package struct ClusterHealth: Hashable, Sendable {
         if let refusal = node.hindrance { return refusal }
         let isStarting =
             node.lease.guardDeadline == nil && now - node.lifecycle.started < startGrace
-        guard !isStarting, QuorumLoss(node.lock, node.membership) != nil else { return nil }
+        guard !isStarting, QuorumLoss(diagnosing: node.lock, node.membership) != nil else {
+            return nil
+        }
         return Refusal(
             .unavailable,
             "no task can start: the lock has no quorum; run 'client health' for details")

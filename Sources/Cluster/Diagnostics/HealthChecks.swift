@@ -6,47 +6,61 @@ import Model
 struct HealthChecks {
     typealias Finding = ClusterHealth.Finding
 
-    /// How many nodes a message names.
-    private static let namesMax = 8
+    /// How many versions a message names.
+    private static let versionsMax = 4
 
     private let node: Node
     private let now: Instant
     /// The members that have not left and were not evicted, in order of their names.
     let members: [MemberInfo]
+    private let quorumLoss: QuorumLoss?
+    private let ownTroubles: [NodeTrouble]
+    /// Why the lock gives this node no task.
+    private var lockFinding: Finding?
 
     init(of node: Node, at now: Instant) {
         self.node = node
         self.now = now
         members = node.membership.members.filter { $0.state != .left && $0.state != .evicted }
             .sorted { ($0.name, $0.id) < ($1.name, $1.id) }
+        quorumLoss = QuorumLoss(diagnosing: node.lock, node.membership)
+        ownTroubles = NodeTrouble.all(of: node, at: now)
+        lockFinding = checkLock()
+    }
+
+    /// What is wrong with a reachable member, beside the lock as a whole; `nil` when it does not say.
+    func troubles(of member: MemberInfo) -> [NodeTrouble]? {
+        let all = member.id == node.id ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
+        return lockFinding == nil ? all : all?.filter { !$0.concernsLock }
     }
 
     /// The reachable members that take tasks.
     var workers: [MemberInfo] {
         members.filter {
             $0.state.isInReach && $0.metadata.isEligible
-                && ($0.id != node.id || node.lifecycle.takesWork && !isDiskFull)
+                && ($0.id != node.id || node.lifecycle.takesWork)
+                && troubles(of: $0)?.contains(where: \.stopsWork) != true
         }
     }
 
     var findings: [Finding] {
         if let refusal = node.hindrance {
-            let remedy = "run 'daemon join' with an empty data directory, or ask another node"
+            let remedy = "ask another node, or run 'daemon join' with a new --data-dir"
             return [Finding(code: .notMember, message: refusal.message, remedy: remedy, nodes: [])]
         }
-        let checks: [Finding?] = [
-            lockFinding, noWorkers, deadNodes, heldTasks, disk, blobStore, vote, clocks, suspects,
-            voters, versions,
+        let cluster: [Finding?] = [lockFinding, noWorkers, deadNodes, heldTasks]
+        let others: [Finding?] = [
+            clocks, suspects, voters, versions, silentNodes, nodesWithoutTasks,
         ]
-        return checks.compactMap { $0 } + drains
+        return cluster.compactMap { $0 } + nodeTroubles + others.compactMap { $0 } + drains
     }
 
     // MARK: The lock
 
-    private var hasQuorum: Bool { QuorumLoss(node.lock, node.membership) == nil }
+    private var hasQuorum: Bool { quorumLoss == nil }
 
-    private var lockFinding: Finding? {
-        if let loss = QuorumLoss(node.lock, node.membership) {
+    private func checkLock() -> Finding? {
+        if let loss = quorumLoss {
             let absent = members.filter { node.lock.voters.contains($0.id) && !$0.state.isInReach }
             return finding(.noQuorum, absent, loss.description, loss.remedy)
         }
@@ -68,7 +82,7 @@ struct HealthChecks {
         return finding(
             .lockStalled, members.filter { node.lock.voters.contains($0.id) },
             "the lock has not answered a request of node \(node.configuration.name) for \(seconds) s",
-            "run 'client health' on the voters: their disks may be full, slow or hanging")
+            "check the voters' disks, which may be full, slow or hanging")
     }
 
     /// How long something has been unanswered, if that is longer than a lease.
@@ -98,13 +112,26 @@ struct HealthChecks {
     private var noWorkers: Finding? {
         guard workers.isEmpty else { return nil }
         let drained = members.filter { $0.state.isInReach && $0.metadata.drain != nil }
+        let troubled = members.filter {
+            $0.state.isInReach && $0.metadata.isEligible && troubles(of: $0)?.isEmpty == false
+        }
         let remedy =
-            drained.isEmpty
-            ? "add a node, or restart one without --no-tasks"
-            : "run 'client nodes resume \(argument(drained))'"
-        let isOnlyDisk = drained.isEmpty && isDiskFull && node.configuration.takesTasks
-        return finding(
-            .noWorkers, drained, "no reachable node accepts tasks", isOnlyDisk ? nil : remedy)
+            if !drained.isEmpty {
+                "run 'client nodes resume \(argument(drained))'"
+            } else if !troubled.isEmpty {
+                "see below what keeps \(list(troubled)) from working, or add a node"
+            } else {
+                "add a node, or restart one without --no-tasks"
+            }
+        return finding(.noWorkers, drained, "no reachable node accepts tasks", remedy)
+    }
+
+    private var nodesWithoutTasks: Finding? {
+        let idle = members.filter {
+            $0.state.isInReach && !NodeAbilities($0.metadata, assuming: true).has(.runsTasks)
+        }
+        guard !idle.isEmpty else { return nil }
+        return finding(.noTasks, idle, "\(subject(idle)) running with --no-tasks", nil)
     }
 
     /// A node that went down after it was drained is in maintenance, and is not among them.
@@ -177,55 +204,71 @@ struct HealthChecks {
         ].compactMap { $0 }
     }
 
+    // MARK: Versions
+
     private var versions: Finding? {
         let own = (node.configuration.features, node.configuration.version)
         let others = members.filter { ($0.metadata.features, $0.metadata.version) != own }
         guard !others.isEmpty else { return nil }
+        let releases = Dictionary(grouping: members, by: \.metadata.release).sorted {
+            $0.key < $1.key
+        }
+        let shown = releases.map { "\($0.key) on \(list($0.value))" }
+        let rest = shown.count - HealthChecks.versionsMax
+        let text =
+            "the nodes run different versions ("
+            + shown.prefix(HealthChecks.versionsMax).joined(separator: "; ")
+            + (rest > 0 ? "; and \(rest) more)" : ")")
         let older =
             node.features.isOpen(own.0) ? [] : others.filter { $0.metadata.features < own.0 }
-        guard older.isEmpty else {
-            return finding(
-                .mixedVersions, older,
-                "\(subject(older)) on an older version, so newer features are off",
-                "upgrade the nodes one at a time")
+        guard !older.isEmpty else {
+            return finding(.mixedVersions, others, text, "finish the upgrade")
         }
+        let caveat =
+            older.contains { $0.metadata.features == .initial }
+            ? "; release 0.1.0 also ignores priorities and shares, and removes finished tasks "
+                + "everywhere after its own --retain" : ""
         return finding(
-            .mixedVersions, others,
-            "\(subject(others)) on another version than \(node.configuration.name) (\(own.1))",
-            "finish the upgrade")
+            .mixedVersions, older, text + ", so newer features are off" + caveat,
+            "upgrade the nodes one at a time")
     }
 
-    // MARK: This node
+    private var silentNodes: Finding? {
+        let silent = members.filter { $0.state.isInReach && troubles(of: $0) == nil }
+        guard !silent.isEmpty else { return nil }
+        return finding(
+            .stateUnknown, silent,
+            "the state of \(list(silent)) is unknown: releases before 0.3.0 do not report a full "
+                + "disk or a broken runtime",
+            "read the daemon's log there, or upgrade")
+    }
 
-    private var isDiskFull: Bool { node.scheduler.stealer.pressure?.isDiskFull == true }
+    // MARK: What each node knows of itself
 
-    private var disk: Finding? {
-        if let seconds = overdueSeconds(since: node.pending.tickets.awaited?.since) {
-            return local(
-                .diskFailing, "has waited \(seconds) s for a write to its data directory",
-                "check that disk and what else uses it, or stop the daemon")
+    private var nodeTroubles: [Finding] {
+        var affected: [NodeTrouble: [MemberInfo]] = [:]
+        for member in members where member.state.isInReach {
+            for trouble in troubles(of: member) ?? [] {
+                affected[trouble, default: []].append(member)
+            }
         }
-        guard isDiskFull || node.table.writes.refused != nil else { return nil }
-        return local(
-            .diskFailing, "can't write to its data directory: the disk is full or failing",
-            "free space, for example with 'client image prune', or read the daemon's log")
+        return NodeTrouble.allCases.compactMap { trouble in
+            guard let nodes = affected[trouble] else { return nil }
+            let isPlural = nodes.count > 1
+            var found = finding(
+                trouble.code, nodes, "\(list(nodes)) \(trouble.predicate(isPlural: isPlural))",
+                remedy(for: trouble, on: isPlural ? "each of them" : nodes[0].name))
+            found.isPeersOwn = !nodes.contains { $0.id == node.id }
+            return found
+        }
     }
 
-    /// Below its budget the store makes room by itself.
-    private var blobStore: Finding? {
-        let stored = node.trees.stored
-        guard let budget = stored.budgetBytes, stored.usedBytes > budget else { return nil }
-        return local(
-            .blobStoreFull,
-            "stores more task files than --files-max allows, and may refuse uploads",
-            "restart it with a larger --files-max, or cancel queued tasks with large inputs")
-    }
-
-    private var vote: Finding? {
-        guard node.lock.isForsworn else { return nil }
-        return local(
-            .voteLost, "can no longer vote: its data directory was copied, restored or damaged",
-            "run 'daemon leave' on it, and join again with an empty data directory")
+    /// Only a working lock shows that a node without a vote is not all that is left of its cluster.
+    private func remedy(for trouble: NodeTrouble, on name: String) -> String? {
+        guard trouble == .voteLost, lockFinding != nil else { return trouble.remedy(on: name) }
+        return
+            "keep the data directory of \(name), which may be the last copy; start the voters, or "
+            + "run 'daemon recover-lock' if they are permanently lost"
     }
 
     /// Nodes compare clocks only while a schedule or a start time depends on them.
@@ -258,12 +301,7 @@ struct HealthChecks {
     }
 
     /// "node a", or "nodes a, b".
-    private func list(_ nodes: [MemberInfo]) -> String {
-        let names = nodes.prefix(HealthChecks.namesMax).map(\.name).joined(separator: ", ")
-        let rest = nodes.count - HealthChecks.namesMax
-        return
-            "\(nodes.count == 1 ? "node" : "nodes") \(names)\(rest > 0 ? " and \(rest) more" : "")"
-    }
+    private func list(_ nodes: [MemberInfo]) -> String { NameList(nodes.map(\.name)).nodes }
 
     private func subject(_ nodes: [MemberInfo]) -> String {
         "\(list(nodes)) \(nodes.count == 1 ? "is" : "are")"

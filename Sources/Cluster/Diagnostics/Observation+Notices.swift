@@ -8,14 +8,14 @@ extension Observation {
             .warning,
             "another daemon with this node's key is running at \(address) (a copied data "
                 + "directory?); it started later, so the cluster keeps this one; stop the other "
-                + "daemon, or have it join again with an empty --data-dir")
+                + "daemon, or have it join again with a new --data-dir")
     }
 
-    static func olderJoinerRefused(_ name: String) -> Observation {
+    static func olderJoinerRefused(_ name: String, release: String) -> Observation {
         .notice(
             .warning,
-            "node \(name) may not join: it runs an older version, and the cluster has tasks that "
-                + "it does not support; upgrade that node, then join again")
+            "node \(name) may not join: it runs an older version (\(release)), and the cluster has "
+                + "tasks that it does not support; upgrade that node, then join again")
     }
 
     static func damagedRows(_ count: Int) -> Observation {
@@ -61,7 +61,7 @@ extension Observation {
             ? "this node is switching to that lock and gives up its claims; tasks that both locks "
                 + "granted may have run twice"
             : "tasks may run twice; if the recovery was a mistake, stop the daemons that use that "
-                + "lock, and have them join again with empty data directories"
+                + "lock, and have them join again with new data directories, keeping the old ones"
         return .notice(
             .error,
             "node \(leader) leads another lock (generation \(generation)), recovered while this "

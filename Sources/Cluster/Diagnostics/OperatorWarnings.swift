@@ -20,6 +20,8 @@ struct OperatorWarnings: Sendable {
     /// Failed writes since the last warning, and the earliest time for the next one.
     private var diskFailures = 0
     private var nextDiskWarning: Instant?
+    /// What peers are told about this node's own troubles.
+    var troubles = TroubleWatch()
 
     init(node: NodeID, configuration: NodeConfiguration, isCopy: Bool) {
         self.node = node
@@ -83,7 +85,11 @@ struct OperatorWarnings: Sendable {
             } else {
                 "the lock's log was written by a newer version; upgrade this node"
             }
-        return .notice(.error, "this node can no longer vote: \(cause)")
+        let advice =
+            isPermanent
+            ? "; keep the data directory, which may be the last copy; if all other voters are "
+                + "permanently lost, run 'daemon recover-lock'" : ""
+        return .notice(.error, "this node can no longer vote: \(cause)\(advice)")
     }
 
     /// A namesake is not reported until it is heard from: it may be this machine's earlier identity,

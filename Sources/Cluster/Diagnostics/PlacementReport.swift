@@ -17,6 +17,10 @@ struct PlacementReport {
     let favored: TaskID?
     let images: ImageReplica
     let isLeaseHeld: Bool
+    /// Whether this node is neither starting, stopping nor being drained.
+    let takesWork: Bool
+    /// What is wrong with this node.
+    let ownTroubles: [NodeTrouble]
     /// How many of this node's containers are stuck in creation.
     let stuckCount: Int
 
@@ -31,32 +35,50 @@ struct PlacementReport {
     /// Why no reachable member can run a queued task; `nil` when one may.
     var clusterWideObstacle: WaitReason? {
         guard record.state == .queued, arrayObstacle == nil else { return nil }
-        // Members with the same reason are listed once.
-        var groups: [(reason: Ineligibility, names: [String])] = []
+        var nodes: [(name: String, reasons: [Ineligibility])] = []
         for member in reachable {
-            guard let reason = ineligibility(of: member) else { return nil }
-            if let index = groups.firstIndex(where: { $0.reason == reason }) {
-                groups[index].names.append(member.name)
-            } else {
-                groups.append((reason, [member.name]))
-            }
+            let reasons = obstacles(on: member)
+            guard !reasons.isEmpty else { return nil }
+            nodes.append((member.name, reasons))
         }
-        guard !groups.isEmpty else { return nil }
-        let drained = groups.filter(\.reason.isDrain).flatMap(\.names).sorted()
-        if let first = drained.first {
+        guard !nodes.isEmpty else { return nil }
+        let drained = nodes.filter { $0.reasons.allSatisfy(\.isDrain) }.map(\.name).sorted()
+        let isAnyTroubled = nodes.contains { $0.reasons.allSatisfy(\.isTrouble) }
+        if let first = drained.first, !isAnyTroubled {
             return WaitReason(
                 .drained,
                 "every node that can run the task is drained or draining (\(Self.list(drained)))",
                 remedy: "run 'client nodes resume \(first)' when its maintenance is over")
         }
         if let wait = missingLabel { return wait }
-        let list = groups.map { reason, names in
-            names.count == 1
-                ? "\(names[0]) \(reason)" : "\(names[0]), like \(names.count - 1) more, \(reason)"
+        let summary = ObstacleSummary(nodes)
+        let dead = members.filter {
+            $0.state == .dead && isConfirmed($0) && lasting(on: $0).isEmpty
         }
+        let start = dead.map(\.name).min().map { "start \($0), which can run it but is dead" }
+        let remedies = [start].compactMap { $0 } + summary.remedies
         return WaitReason(
-            .noEligibleNode, "no available node can run the task (\(list.joined(separator: "; ")))",
-            remedy: "start a node that can, or cancel the task; it stays queued until then")
+            .noEligibleNode, "no available node can run the task (\(summary.reason))",
+            remedy: (remedies + ["cancel the task, which stays queued until then"])
+                .joined(separator: "; or "))
+    }
+
+    /// Why a task that never ran may wait for ever: only members that do not say so might run it.
+    var doubt: WaitReason? {
+        guard record.state == .queued, record.latestAttempt == nil, arrayObstacle == nil else {
+            return nil
+        }
+        var nodes: [(name: String, reasons: [Ineligibility])] = []
+        for member in reachable {
+            let reasons = obstacles(on: member)
+            guard !reasons.isEmpty || !isConfirmed(member) else { return nil }
+            nodes.append((member.name, reasons.isEmpty ? [unconfirmed(member)] : reasons))
+        }
+        let summary = ObstacleSummary(nodes)
+        return WaitReason(
+            .unknownEligibility,
+            "it is unknown whether any node can run the task (\(summary.reason))",
+            remedy: "if it stays queued, " + summary.remedies.joined(separator: "; or "))
     }
 
     /// A constraint that no reachable member meets.
@@ -72,8 +94,8 @@ struct PlacementReport {
             dead.isEmpty ? "" : " (only \(names), which \(dead.count == 1 ? "is" : "are") dead)"
         return WaitReason(
             .noEligibleNode, "no node has this label: \(missing)\(except)",
-            remedy: "start \(dead.isEmpty ? "" : "\(names) or ")a node with --label \(missing), or "
-                + "cancel the task")
+            remedy: "start \(dead.isEmpty ? "" : "\(names) or ")a node with --label "
+                + "\(Ineligibility.quoted(missing)), or cancel the task")
     }
 
     /// What a queued task's last attempt could not fetch.
@@ -87,17 +109,11 @@ struct PlacementReport {
 
     /// Why a task that some member can run is still queued.
     var roomOrTurn: WaitReason {
-        let candidates = reachable.filter { ineligibility(of: $0) == nil }
+        let candidates = reachable.filter { obstacles(on: $0).isEmpty }
         let open = candidates.filter { shortage(on: $0) == nil }
-        let local = members.first { $0.id == node }
-        // What peers can't see from this node's advertised settings, this node can't see of them.
-        let hidden = local.flatMap { local -> String? in
-            if candidates.contains(local) {
-                return reservedShortage(on: local) == nil ? localShortage : nil
-            }
-            guard advertisedIneligibility(of: local) == nil else { return nil }
-            return ineligibility(of: local).map { "the node \($0)" }
-        }
+        let local = candidates.first { $0.id == node }
+        // What peers can't see of this node's room, this node can't see of theirs.
+        let hidden = local.flatMap { reservedShortage(on: $0) == nil ? localShortage : nil }
         let detail = hidden.map { " (\(local?.name ?? "this node"): \($0))" } ?? ""
         guard !open.isEmpty else {
             return WaitReason(
@@ -108,7 +124,7 @@ struct PlacementReport {
             open.contains { $0.id == node }
             ? nil
             : "if that lasts, run 'client why' on \(Self.list(open.map(\.name).sorted())); only a "
-                + "node itself knows its disk, its memory and what it allows"
+                + "node itself knows how much room it has"
         return WaitReason(.turn, "no node has claimed the task yet\(detail)", remedy: remedy)
     }
 
@@ -122,8 +138,7 @@ struct PlacementReport {
     }
 
     private static func list(_ names: [String]) -> String {
-        let shown = names.prefix(namesMax).joined(separator: ", ")
-        return names.count > namesMax ? "\(shown) and \(names.count - namesMax) more" : shown
+        NameList(names, shownMax: namesMax).description
     }
 
     // MARK: Each member
@@ -146,12 +161,14 @@ struct PlacementReport {
             guard scheduler.isClaimVoid(record) else { return "another node has the task" }
         }
         guard member.state == .alive else { return "the node \(member.state.predicate)" }
+        let reasons = obstacles(on: member)
         let obstacle =
-            ineligibility(of: member).map { "the node \($0)" } ?? missingImage(on: member.id)
-            ?? MissingInputs.obstacle(to: record)
+            reasons.isEmpty
+            ? missingImage(on: member.id) ?? MissingInputs.obstacle(to: record)
+            : "the node \(ObstacleSummary.predicate(reasons))"
         let all = shared + [obstacle].compactMap { $0 }
         guard all.isEmpty else { return all.joined(separator: "; also, ") }
-        guard member.id == node else { return shortage(on: member) ?? "no known obstacle" }
+        guard member.id == node else { return verdict(onEligiblePeer: member) }
         guard isLeaseHeld else { return "the node has no lease: the lock's voters do not answer" }
         if favored == record.spec.owningArray ?? record.id {
             return "the node has no room yet, and takes no other task until this one fits"
@@ -159,9 +176,18 @@ struct PlacementReport {
         return shortage(on: member) ?? "the node may take the task at any moment"
     }
 
+    private func verdict(onEligiblePeer member: NodeStatus) -> String {
+        guard isConfirmed(member) else { return "unknown: the node \(unconfirmed(member))" }
+        if let shortage = shortage(on: member) { return shortage }
+        guard troubles(of: member) == nil else { return "no known obstacle" }
+        return "unknown: the node runs release \(member.version), which does not report its state"
+    }
+
     /// Why a member has no room for the task; `nil` if it has, as far as is known.
     private func shortage(on member: NodeStatus) -> String? {
-        reservedShortage(on: member) ?? (member.id == node ? localShortage : nil)
+        if let shortage = reservedShortage(on: member) { return shortage }
+        guard member.id != node else { return localShortage }
+        return troubles(of: member)?.first(where: \.isShortage).map { "the node \($0.predicate())" }
     }
 
     private func reservedShortage(on member: NodeStatus) -> String? {
@@ -186,7 +212,9 @@ struct PlacementReport {
             return "the node has no room: its running tasks use more than they reserve"
         }
         if stealer.hasRoom(for: record.spec.resources) { return nil }
-        if stealer.pressure?.isDiskFull == true { return "the node's disk is full or not writable" }
+        if ownTroubles.contains(.memoryLow) {
+            return "the node \(NodeTrouble.memoryLow.predicate())"
+        }
         if stealer.isResting {
             return "the node could not create a container, and will try again within a minute"
         }
@@ -228,13 +256,42 @@ struct PlacementReport {
         return MissingImage.obstacle(to: record, failures: member == node ? images.failures : [:])
     }
 
-    private func ineligibility(of member: NodeStatus) -> Ineligibility? {
-        guard member.id == node else { return advertisedIneligibility(of: member) }
-        return scheduler.eligibility.check(record.spec) ?? advertisedIneligibility(of: member)
-            ?? (member.isEligible ? nil : .stopping)
+    // MARK: Eligibility
+
+    /// All that is known to keep a reachable member from running the task, however much room it has.
+    private func obstacles(on member: NodeStatus) -> [Ineligibility] {
+        let reasons = lasting(on: member)
+        guard reasons != [.noTasks] else { return reasons }
+        // Whoever lacks a lease itself can't tell one node's trouble from that of the whole lock.
+        let passing = (troubles(of: member) ?? []).filter {
+            $0.stopsWork && !$0.isShortage && (isLeaseHeld || !$0.concernsLock)
+        }
+        let all = reasons + passing.map(Ineligibility.troubled)
+        return all.isEmpty && member.id == node && !takesWork ? [.stopping] : all
     }
 
-    private func advertisedIneligibility(of member: NodeStatus) -> Ineligibility? {
-        membership.member(member.id).flatMap { Eligibility.check(record.spec, on: $0.metadata) }
+    /// What a member's settings and its drain put in the way.
+    private func lasting(on member: NodeStatus) -> [Ineligibility] {
+        let own = member.id == node ? scheduler.eligibility.reasons(against: record.spec) : []
+        guard own.isEmpty, let metadata = metadata(of: member) else { return own }
+        return Eligibility.reasons(against: record.spec, on: metadata)
+    }
+
+    /// Whether a member without known obstacles is known to have none.
+    private func isConfirmed(_ member: NodeStatus) -> Bool {
+        member.id == node
+            || metadata(of: member).map { Eligibility.isConfirmed(record.spec, on: $0) } ?? false
+    }
+
+    private func unconfirmed(_ member: NodeStatus) -> Ineligibility {
+        .unconfirmed(release: metadata(of: member)?.report == nil ? member.version : nil)
+    }
+
+    private func troubles(of member: NodeStatus) -> [NodeTrouble]? {
+        member.id == node ? ownTroubles : metadata(of: member).flatMap(NodeTrouble.advertised)
+    }
+
+    private func metadata(of member: NodeStatus) -> NodeMetadata? {
+        membership.member(member.id)?.metadata
     }
 }

@@ -2,11 +2,14 @@ import Gossip
 import Lock
 import Model
 
-/// A majority of the lock's voters is unreachable from this node.
+/// A majority of the lock's voters is unreachable from this node, or can no longer vote.
 struct QuorumLoss: CustomStringConvertible {
     /// The names of the unreachable voters.
     private let unreachable: [String]
+    /// How many voters there are; 0 when this node does not know.
     private let total: Int
+    /// The names of the reachable nodes whose votes are lost, if they are part of the cause.
+    private var voteless: [String] = []
 
     /// `nil` while a majority is reachable, or no voter is known.
     init?(_ lock: LockNode, _ membership: Membership) {
@@ -17,24 +20,69 @@ struct QuorumLoss: CustomStringConvertible {
         unreachable = missing.map(membership.displayName).sorted()
     }
 
+    /// The same for people, who also need to hear of what a restored backup leaves: voters that can no
+    /// longer vote, or a node that finds nobody to tell it who the voters are.
+    init?(diagnosing lock: LockNode, _ membership: Membership) {
+        let plain = QuorumLoss(lock, membership)
+        guard lock.session == nil else {
+            guard let plain else { return nil }
+            self = plain
+            return
+        }
+        let (voters, members) = (lock.voters, membership.members)
+        let lost = members.filter { member in
+            guard member.id != membership.id else { return lock.isForsworn }
+            return member.state.isInReach
+                && NodeTrouble.advertised(by: member.metadata)?.contains(.voteLost) == true
+        }
+        let missing =
+            voters.isEmpty
+            ? members.filter { $0.state == .dead }.map(\.id)
+            : voters.filter { $0 != membership.id && !membership.isReachable($0) }
+        let ableCount = voters.count - missing.count - lost.count { voters.contains($0.id) }
+        let isLost =
+            voters.isEmpty ? lock.isForsworn || !missing.isEmpty : ableCount <= voters.count / 2
+        guard isLost else { return nil }
+        total = voters.count
+        unreachable = missing.map(membership.displayName).sorted()
+        voteless = lost.map(\.name).sorted()
+    }
+
     var description: String {
-        "waiting for lock quorum (\(unreachable.count) of \(total) voters unreachable)"
+        var causes: [String] = []
+        if total == 0 {
+            causes.append("no voter answers")
+        } else if !unreachable.isEmpty {
+            causes.append("\(unreachable.count) of \(total) voters unreachable")
+        }
+        if !voteless.isEmpty { causes.append("\(NameList(voteless).nodes) can no longer vote") }
+        return "waiting for lock quorum (\(causes.joined(separator: "; ")))"
     }
 
     /// What an operator can do.
     ///
-    /// Forcing a quorum while the voters run elsewhere makes two clusters.
+    /// Forcing a quorum while the voters run elsewhere makes two clusters. A node without a vote forces
+    /// one only when it is alone.
     var remedy: String {
-        let (nodes, they) = unreachable.count == 1 ? ("node", "it is") : ("nodes", "they are")
-        return "start or reconnect \(nodes) \(unreachable.joined(separator: ", ")); only if "
-            + "\(they) permanently lost and switched off, run 'daemon recover-lock' on a "
-            + "surviving node"
+        let place =
+            voteless.isEmpty
+            ? "a surviving node"
+            : "a node that can still vote; if there is none, stop all daemons but one, and run it "
+                + "there"
+        let recover = "run 'daemon recover-lock' on \(place)"
+        guard !unreachable.isEmpty else {
+            return "if no other voter exists that is only down or cut off, \(recover)"
+        }
+        let they = unreachable.count == 1 ? "it is" : "they are"
+        return
+            "start or reconnect \(NameList(unreachable).nodes); only if \(they) permanently lost "
+            + "and switched off, \(recover)"
     }
 
     var wait: WaitReason { WaitReason(.noQuorum, description, remedy: remedy) }
 
     /// What a request that the lock has not answered is waiting for.
     static func describeWait(_ lock: LockNode, _ membership: Membership) -> String {
-        QuorumLoss(lock, membership)?.description ?? "waiting for the lock's voters"
+        QuorumLoss(diagnosing: lock, membership)?.description ?? "waiting for the lock's voters"
     }
 }

@@ -1,4 +1,5 @@
 import CRDT
+import Gossip
 package import Lock
 package import Model
 
@@ -18,6 +19,16 @@ extension RunningNode {
             return (
                 node.scheduler.holders.shares.reserved, Dictionary(recounted, uniquingKeysWith: +)
             )
+        }
+    }
+
+    /// Whether the node tells its peers that its disk fails; `nil` while it tells them nothing.
+    package var advertisesFailingDisk: Bool? {
+        ask { node in
+            guard node.lifecycle.phase == .active, !node.membership.isProving,
+                let own = node.membership.member(node.id), own.state == .alive
+            else { return nil }
+            return NodeTrouble.advertised(by: own.metadata)?.contains(.diskFailing)
         }
     }
 

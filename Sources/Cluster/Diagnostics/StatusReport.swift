@@ -6,26 +6,35 @@ import Model
 enum StatusReport {
     /// Every member, in order of IDs; `isActive` says whether this node takes work.
     static func members(
-        _ membership: Membership, _ lock: LockNode, _ holders: HolderIndex, isActive: Bool
+        _ membership: Membership, _ lock: LockNode, _ holders: HolderIndex, isActive: Bool,
+        ownTroubles: [NodeTrouble]
     ) -> [NodeStatus] {
         let voters = Set(lock.voters)
         let leader = lock.leader
         return membership.members.map { member in
             let usage = holders[member.id]
+            let troubles =
+                member.id == membership.id
+                ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
+            let problems =
+                troubles?.map(\.code).filter(\.isFailure)
+                .reduce([]) { $0.contains($1) ? $0 : $0 + [$1] } as [ClusterHealth.Finding.Code]?
             return NodeStatus(
                 id: member.id, name: member.name, address: member.address,
                 state: MemberState(member.state),
                 isEligible: member.state == .alive && member.metadata.isEligible
-                    && (member.id != membership.id || isActive),
+                    && (member.id != membership.id || isActive)
+                    && troubles?.contains(where: \.stopsWork) != true,
                 isVoter: voters.contains(member.id),
                 // Until it has a new leader the lock names the last one, which may be gone.
                 isLeader: leader == member.id && member.state.isInReach,
                 runningCount: usage.count, capacity: member.metadata.capacity,
                 reserved: usage.resources, incarnation: member.incarnation,
-                version: member.metadata.version, labels: member.metadata.labels,
+                version: member.metadata.release, labels: member.metadata.labels,
                 eviction: membership.evictionStatus(of: member.id),
                 drain: member.state == .left || member.state == .evicted
-                    ? nil : member.metadata.drain)
+                    ? nil : member.metadata.drain,
+                problems: member.state.isInReach ? problems : nil)
         }
     }
 

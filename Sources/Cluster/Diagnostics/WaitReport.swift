@@ -22,7 +22,7 @@ package struct WaitReport {
     private init(_ node: Node, time: Instant?) {
         self.node = node
         now = time
-        if let loss = QuorumLoss(node.lock, node.membership) {
+        if let loss = QuorumLoss(diagnosing: node.lock, node.membership) {
             outage = loss.wait
         } else if node.lock.isRecovering {
             outage = WaitReason(
@@ -70,7 +70,8 @@ package struct WaitReport {
         if let wait = WaitReason(allOf: blocked) ?? arrayWait(of: record) { return wait }
         guard placement.arrayObstacle == nil else { return nil }
         return placement.missingFiles ?? delay(of: placement.record)
-            ?? (node.configuration.takesTasks ? missingLease : nil) ?? placement.roomOrTurn
+            ?? (node.configuration.takesTasks ? missingLease : nil)
+            ?? doubt(about: record, placement) ?? placement.roomOrTurn
     }
 
     /// For each member, why it has not taken a task; empty when there is no such task.
@@ -87,10 +88,11 @@ package struct WaitReport {
             sharedObstacles: shared.compactMap { $0?.reason }, ahead: position?.text)
     }
 
-    /// Why no reachable member can run a queued task; `nil` when one may, as far as is known.
+    /// Why no reachable member is known to be able to run a queued task; `nil` when one is.
     package func obstacleEverywhere(to id: TaskID) -> WaitReason? {
         guard let record = node.table.record(id), record.state == .queued else { return nil }
-        return placement(of: record).clusterWideObstacle
+        let placement = placement(of: record)
+        return placement.clusterWideObstacle ?? doubt(about: record, placement)
     }
 
     /// A task's status, with its standing wait.
@@ -172,6 +174,11 @@ package struct WaitReport {
         return wait
     }
 
+    /// An array that has begun shows that some node can run it.
+    private func doubt(about record: TaskRecord, _ placement: PlacementReport) -> WaitReason? {
+        node.arrays.state(of: record) == .queued ? placement.doubt : nil
+    }
+
     /// The pause before a queued task's next attempt.
     private func delay(of record: TaskRecord) -> WaitReason? {
         guard let now, record.state == .queued, let attempt = record.latestAttempt else {
@@ -212,6 +219,8 @@ package struct WaitReport {
             members: node.nodes(at: now ?? .zero), scheduler: node.scheduler,
             favored: node.scheduler.stealer.favored.map { node.arrays.owner(of: $0) },
             images: node.images, isLeaseHeld: missingLease == nil,
+            takesWork: node.lifecycle.takesWork,
+            ownTroubles: NodeTrouble.all(of: node, at: now ?? .zero),
             stuckCount: node.supervisor.stuckCount)
     }
 }

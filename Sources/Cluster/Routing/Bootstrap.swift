@@ -52,9 +52,12 @@ extension NodeConfiguration {
             name: name, version: version, capacity: capacity, labels: labels,
             isEligible: takesTasks, profile: profile)
         metadata.features = features
+        if features >= .release3 { metadata.report = NodeAbilities(self).report }
+        if !metadata.isWithinBounds { metadata.report?.grants = nil }
         // Labels that fitted without the feature level must still fit. The profile takes more room than
         // the level, and only serves a warning.
         if !metadata.isWithinBounds { metadata.profile = nil }
+        if !metadata.isWithinBounds { metadata.report = nil }
         return metadata
     }
 }

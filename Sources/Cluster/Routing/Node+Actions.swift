@@ -31,7 +31,9 @@ extension Node {
             perform(resumeSubmission(request, inputCopies: copies, at: now), at: now, emit: emit)
         case .replyHolders(let request, let holders):
             emit(.reply(request, .treeHolders(holders.compactMap(blobPeer))))
-        case .scheduler(let event): perform(scheduler.handle(event, at: now), at: now, emit: emit)
+        case .scheduler(let event):
+            warnings.troubles.note(event, at: now)
+            perform(scheduler.handle(event, at: now), at: now, emit: emit)
         case .wakeScheduler: scheduler.wake()
         case .gate(let command): perform(gate.handle(command, table, at: now), at: now, emit: emit)
         case .supervisor(let command): supervisor(command, at: now, emit: emit)

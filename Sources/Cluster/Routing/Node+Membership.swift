@@ -37,8 +37,11 @@ extension Node {
             perform(lifecycle.duplicateFound(at: address, since: since), at: now, emit: emit)
         case .left: perform(lifecycle.left(), at: now, emit: emit)
         case .shutOut: perform(lifecycle.evicted(membership), at: now, emit: emit)
-        case .cloneRefused(let address): emit(.observe(.duplicateRejected(at: address)))
-        case .olderJoinerRefused(let name): emit(.observe(.olderJoinerRefused(name)))
+        case .cloneRefused(let address):
+            warnings.troubles.duplicateRefused(at: now)
+            emit(.observe(.duplicateRejected(at: address)))
+        case .olderJoinerRefused(let name, let release):
+            emit(.observe(.olderJoinerRefused(name, release: release)))
         case .dropped(let reason): emit(.observe(.dropped(reason: reason)))
         }
     }

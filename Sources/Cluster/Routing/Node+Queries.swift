@@ -29,7 +29,9 @@ extension Node {
 
     /// The membership view, in order of node IDs.
     package func nodes(at now: Instant) -> [NodeStatus] {
-        StatusReport.members(membership, lock, scheduler.holders, isActive: lifecycle.takesWork)
+        StatusReport.members(
+            membership, lock, scheduler.holders, isActive: lifecycle.takesWork,
+            ownTroubles: NodeTrouble.all(of: self, at: now))
     }
 
     /// Who is at the other end of a stream, by the ID of the key that it has proven.

@@ -3,35 +3,58 @@ import Model
 
 /// Decides whether a node can run a task at all, regardless of its load.
 ///
-/// A node knows all its own settings. Of a peer it knows only the advertised labels and capacity.
+/// The same rules apply to this node's settings and to those that a peer advertises.
 struct Eligibility: Sendable {
-    private let configuration: NodeConfiguration
+    private let abilities: NodeAbilities
+    private let labels: [String]
+    private let capacity: Resources
+    /// This node's level; `nil` for a peer, of which nobody else knows which fields it understands.
+    private let features: FeatureLevel?
 
     init(_ configuration: NodeConfiguration) {
-        self.configuration = configuration
+        abilities = NodeAbilities(configuration)
+        (labels, capacity) = (configuration.labels, configuration.capacity)
+        features = configuration.features
+    }
+
+    private init(_ member: NodeMetadata, assuming assumption: Bool) {
+        abilities = NodeAbilities(member, assuming: assumption)
+        (labels, capacity) = (member.labels, member.capacity)
+        features = nil
     }
 
     /// Why this node can't run the task; `nil` when it can.
-    func check(_ spec: TaskSpec) -> Ineligibility? {
-        guard configuration.takesTasks else { return .noTasks }
-        if spec.files != nil, configuration.features < .files { return .unknownField("files") }
-        if spec.requiredFeatures > configuration.features { return .unknownField("arrays") }
-        return Eligibility.check(spec, configuration.labels, configuration.capacity)
-            ?? checkPaths(spec) ?? checkLimits(spec) ?? check(spec.options)
-            ?? spec.fieldsNotUnderstood.first.map { .unknownField("\($0)") }
+    func check(_ spec: TaskSpec) -> Ineligibility? { reasons(against: spec).first }
+
+    /// Every reason why this node can't run the task.
+    func reasons(against spec: TaskSpec) -> [Ineligibility] {
+        guard abilities.has(.runsTasks) else { return [.noTasks] }
+        if let features {
+            if spec.files != nil, features < .files { return [.unknownField("files")] }
+            if spec.requiredFeatures > features { return [.unknownField("arrays")] }
+        }
+        var reasons = checkSize(spec) + checkPaths(spec) + checkOptions(spec)
+        if features != nil, let field = spec.fieldsNotUnderstood.first {
+            reasons.append(.unknownField("\(field)"))
+        }
+        return reasons
     }
 
-    /// Why a member can't run the task, by what it advertises; `nil` when no reason is known.
-    static func check(_ spec: TaskSpec, on member: NodeMetadata) -> Ineligibility? {
-        // Only a drain and --no-tasks make a member say that it takes no tasks.
-        guard member.isEligible || member.drain != nil else { return .noTasks }
-        return check(spec, member.labels, member.capacity)
-            ?? member.drain.map { .drained(state: $0.stateName, reason: $0.reason) }
+    /// Every reason that a member advertises; its drain counts only if nothing else is in the way.
+    static func reasons(against spec: TaskSpec, on member: NodeMetadata) -> [Ineligibility] {
+        let reasons = Eligibility(member, assuming: true).reasons(against: spec)
+        guard reasons.isEmpty, let drain = member.drain else { return reasons }
+        return [.drained(state: drain.stateName, reason: drain.reason)]
+    }
+
+    /// Whether nothing that a member advertises keeps it from running the task.
+    static func mayRun(_ spec: TaskSpec, on member: NodeMetadata) -> Bool {
+        reasons(against: spec, on: member).isEmpty
     }
 
     /// Whether a member advertises all that the task needs.
-    static func mayRun(_ spec: TaskSpec, on member: NodeMetadata) -> Bool {
-        check(spec, on: member) == nil
+    static func isConfirmed(_ spec: TaskSpec, on member: NodeMetadata) -> Bool {
+        Eligibility(member, assuming: false).check(spec) == nil
     }
 
     /// Whether another live member could run the task once it has room, as far as is known.
@@ -41,57 +64,57 @@ struct Eligibility: Sendable {
         }
     }
 
-    private static func check(
-        _ spec: TaskSpec, _ labels: [String], _ capacity: Resources
-    ) -> Ineligibility? {
-        if let missing = spec.constraints.first(where: { !labels.contains($0) }) {
-            return .missingLabel(missing)
-        }
+    private func checkSize(_ spec: TaskSpec) -> [Ineligibility] {
+        var reasons = spec.constraints.filter { !labels.contains($0) }
+            .map(Ineligibility.missingLabel)
         for entry in spec.resources.counts.entries where entry.count > capacity.counts[entry.name] {
-            return .lacksResource(entry, offered: capacity.counts[entry.name])
+            reasons.append(.lacksResource(entry, offered: capacity.counts[entry.name]))
         }
-        return spec.resources.fits(within: capacity) ? nil : .tooSmall
+        let request = spec.resources
+        if request.cpuMillis > capacity.cpuMillis || request.memoryBytes > capacity.memoryBytes {
+            reasons.append(.tooSmall)
+        }
+        return reasons
     }
 
-    private func checkPaths(_ spec: TaskSpec) -> Ineligibility? {
-        if spec.account != nil, !configuration.hasUsersToGive { return .noHostUsers }
-        if let volume = spec.volumes.first(where: { !isAllowed($0.source) }) {
-            return .volumeForbidden(volume.source)
+    private func checkPaths(_ spec: TaskSpec) -> [Ineligibility] {
+        var reasons: [Ineligibility] = []
+        if spec.account != nil, !abilities.has(.hasUsersToGive) { reasons.append(.noHostUsers) }
+        for volume in spec.volumes where !abilities.allows(path: volume.source) {
+            let reason = Ineligibility.volumeForbidden(volume.source)
+            if !reasons.contains(reason) { reasons.append(reason) }
         }
-        if case .directory(let root) = spec.rootfs, !isAllowed(root) {
-            return .rootfsForbidden(root)
+        if case .directory(let root) = spec.rootfs, !abilities.allows(path: root) {
+            reasons.append(.rootfsForbidden(root))
         }
-        return nil
+        return reasons
     }
 
-    private func checkLimits(_ spec: TaskSpec) -> Ineligibility? {
-        let isMet = configuration.limitsResources || !spec.asksForLimits
-        return isMet || spec.options.isBestEffort ? nil : .noResourceLimits
-    }
-
-    private func check(_ options: ContainerOptions) -> Ineligibility? {
-        let forbidden = Capabilities.forbidden(options, allowed: configuration.capabilitiesAllowed)
-        if let capability = forbidden.first { return .capabilityForbidden(capability) }
-        if options.network == .host, !configuration.allowsHostNetwork {
-            return .hostNetworkForbidden
+    private func checkOptions(_ spec: TaskSpec) -> [Ineligibility] {
+        let options = spec.options
+        var reasons: [Ineligibility] = []
+        if !abilities.has(.limitsResources), !options.isBestEffort, spec.asksForLimits {
+            reasons.append(.noResourceLimits)
         }
-        if options.diskBytes != nil, !options.isBestEffort, !configuration.limitsDisk {
-            return .noDiskQuotas
+        if !options.capabilitiesAdded.isEmpty {
+            let forbidden = Capabilities.forbidden(options, allowed: [])
+                .filter { !abilities.allows(capability: $0) }
+            reasons += forbidden.map(Ineligibility.capabilityForbidden)
         }
-        if options.hasUserNamespace, !configuration.hasUsersToGive { return .noUserNamespaces }
-        if let user = options.user, !configuration.hasOtherUsers,
+        if options.network == .host, !abilities.has(.allowsHostNetwork) {
+            reasons.append(.hostNetworkForbidden)
+        }
+        if options.diskBytes != nil, !options.isBestEffort, !abilities.has(.limitsDisk) {
+            reasons.append(.noDiskQuotas)
+        }
+        if options.hasUserNamespace, !abilities.has(.hasUsersToGive) {
+            reasons.append(.noUserNamespaces)
+        }
+        if let user = options.user, !abilities.has(.hasOtherUsers),
             !["root", "0", "root:root", "0:0"].contains(user)
         {
-            return .noSubordinateUsers
+            reasons.append(.noSubordinateUsers)
         }
-        return nil
-    }
-
-    /// Whether a path lies in an allowed directory; the runner resolves symbolic links.
-    private func isAllowed(_ path: String) -> Bool {
-        configuration.volumesAllowed.contains { directory in
-            path == directory
-                || path.hasPrefix(directory.hasSuffix("/") ? directory : directory + "/")
-        }
+        return reasons
     }
 }

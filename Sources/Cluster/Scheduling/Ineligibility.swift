@@ -6,6 +6,10 @@ enum Ineligibility: Hashable, Sendable {
     case noTasks
     /// The node is starting, shutting down or leaving; only the node itself knows that.
     case stopping
+    /// Something is wrong with the node at the moment.
+    case troubled(NodeTrouble)
+    /// The node does not advertise whether it allows what the task needs; `release` if that is why.
+    case unconfirmed(release: String?)
     /// An operator has drained the node, or is draining it, perhaps with a reason.
     case drained(state: String, reason: String)
     /// The task is constrained to a label that the node lacks.
@@ -39,6 +43,11 @@ enum Ineligibility: Hashable, Sendable {
     var isDrain: Bool {
         if case .drained = self { true } else { false }
     }
+
+    /// Whether it is a fault of the node, and no setting.
+    var isTrouble: Bool {
+        if case .troubled = self { true } else { false }
+    }
 }
 
 extension Ineligibility: CustomStringConvertible {
@@ -47,6 +56,10 @@ extension Ineligibility: CustomStringConvertible {
         switch self {
         case .noTasks: "runs no tasks: it was started with --no-tasks"
         case .stopping: "does not accept tasks: it is shutting down or leaving"
+        case .troubled(let trouble): trouble.predicate()
+        case .unconfirmed(let release?):
+            "runs release \(release), which does not say what it allows"
+        case .unconfirmed(nil): "allows too many directories to tell other nodes which"
         case .drained(let state, let reason): "is \(state)\(reason.isEmpty ? "" : " (\(reason))")"
         case .missingLabel(let label): "does not have the label \(label)"
         case .tooSmall: "is too small: the task requests more than the node's total capacity"
@@ -69,5 +82,49 @@ extension Ineligibility: CustomStringConvertible {
         case .unknownField(let tag):
             "runs an older version that does not support an option of the task (field \(tag))"
         }
+    }
+}
+
+extension Ineligibility {
+    /// What lifts it on the named node; `nil` if it ends by itself.
+    func remedy(on node: String) -> String? {
+        func restart(with option: String, _ value: String) -> String {
+            "restart \(node) with \(option) \(Ineligibility.quoted(value))"
+        }
+        let asRoot = "add a node whose daemon runs as root"
+        return switch self {
+        case .noTasks: "restart \(node) without --no-tasks"
+        case .stopping: nil
+        case .troubled(let trouble): trouble.remedy(on: node)
+        case .unconfirmed: "run 'client why' on \(node), which knows what it allows"
+        case .drained: "run 'client nodes resume \(node)' when its maintenance is over"
+        case .missingLabel(let label): restart(with: "--label", label)
+        case .tooSmall: "request less with --cpus and --memory (or add a larger node)"
+        case .lacksResource(let wanted, _):
+            "add a node that has \(wanted.count) of the resource \(wanted.name)"
+        case .volumeForbidden(let path), .rootfsForbidden(let path):
+            restart(with: "--allow-volume", path)
+        case .noResourceLimits:
+            "submit the task with --best-effort to run it without limits (or \(asRoot))"
+        case .capabilityForbidden(let name): restart(with: "--allow-cap", name)
+        case .hostNetworkForbidden: "restart \(node) with --allow-host-network"
+        case .noDiskQuotas:
+            "submit the task with --best-effort to run it without a disk limit (or add a node that "
+                + "runs as root, with its data directory on a file system mounted with prjquota)"
+        case .noUserNamespaces: "submit the task without --userns (or \(asRoot))"
+        case .noSubordinateUsers:
+            "submit the task without --user (or give the daemon's user a range in /etc/subuid and "
+                + "/etc/subgid on \(node), and restart it)"
+        case .noHostUsers: asRoot
+        case .unknownField: "upgrade \(node)"
+        }
+    }
+
+    /// A value as one word for a shell.
+    static func quoted(_ value: String) -> String {
+        let isPlain = value.allSatisfy {
+            $0.isASCII && ($0.isLetter || $0.isNumber || "/_-+=.,:@%".contains($0))
+        }
+        return isPlain ? value : "'" + value.map { $0 == "'" ? "'\\''" : "\($0)" }.joined() + "'"
     }
 }

@@ -38,7 +38,7 @@ package struct NodeStatus: Hashable, Sendable {
     package var reserved: Resources
     /// The SWIM incarnation number.
     package var incarnation: UInt64
-    /// The version of its software.
+    /// The release of its software.
     package var version: String
     /// Its labels, `K=V`, sorted.
     package var labels: [String]
@@ -46,6 +46,8 @@ package struct NodeStatus: Hashable, Sendable {
     package var eviction: EvictionStatus?
     /// Its drain, while an operator has taken it out of service.
     package var drain: NodeDrain?
+    /// What it finds wrong with itself; `nil` when it is unreachable, or its version does not say.
+    package var problems: [ClusterHealth.Finding.Code]?
 
     /// The largest reserved share of any of its resources, 0 for an idle node.
     package var load: Double { reserved.dominantShare(of: capacity) }

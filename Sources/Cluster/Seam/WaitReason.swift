@@ -16,6 +16,8 @@ package struct WaitReason: Hashable, Sendable {
         case absentNode = "absent_node"
         /// No reachable node can run the task, however much room it has.
         case noEligibleNode = "no_eligible_node"
+        /// Only nodes that do not advertise what they allow might run the task.
+        case unknownEligibility = "unknown_eligibility"
         /// Only drained nodes could run the task.
         case drained
         /// Every node that can run the task is full.

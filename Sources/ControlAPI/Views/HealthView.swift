@@ -16,9 +16,11 @@ package struct HealthView: Codable, Hashable, Sendable {
     package var alive = 0
     /// How many of those take tasks.
     package var accepting = 0
+    /// How many of those do not report their state; absent from a node of an earlier version.
+    package var unconfirmed: Int?
     /// How many nodes vote in the lock.
     package var voters = 0
-    /// How many of them are alive or suspect.
+    /// How many of them are alive or suspect, and can still vote.
     package var reachableVoters = 0
     /// How many more voters may fail at once; negative without a quorum.
     package var quorumMargin = 0
@@ -37,7 +39,8 @@ package struct HealthView: Codable, Hashable, Sendable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case healthy, summary, tolerance, node, nodes, alive, accepting, voters, findings
+        case healthy, summary, tolerance, node, nodes, alive, accepting, unconfirmed, voters,
+            findings
         case canStartWork = "can_start_work"
         case reachableVoters = "reachable_voters"
         case quorumMargin = "quorum_margin"

@@ -234,6 +234,8 @@ package struct NodeView: Codable, Hashable, Sendable {
     package var evictedBy: String?
     /// Its drain; absent unless an operator has taken it out of service.
     package var drain: DrainView?
+    /// The codes of the failures that it finds in itself; absent when that is unknown.
+    package var problems: [String]?
 
     /// Makes a view.
     package init(

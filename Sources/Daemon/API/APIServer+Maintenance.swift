@@ -113,7 +113,7 @@ extension HealthView {
             tolerance: health.tolerance, node: health.nodeName)
         (nodes, alive, accepting) = (health.nodeCount, health.aliveCount, health.acceptingCount)
         (voters, reachableVoters) = (health.voterCount, health.reachableVoterCount)
-        quorumMargin = health.quorumMargin
+        (quorumMargin, unconfirmed) = (health.quorumMargin, health.unconfirmedCount)
         findings = health.findings.map {
             HealthFindingView(
                 isFailure: $0.isFailure, code: $0.code.rawValue, message: $0.message,

@@ -34,7 +34,9 @@ extension APIServer {
             let report = WaitReport(node, at: NodeDriver.now)
             // A schedule is no task, and has no wait of its own.
             let wait = report.wait(of: task) ?? report.obstacleEverywhere(to: task)
-            let kinds: [WaitReason.Kind] = [.noQuorum, .recovery, .noEligibleNode, .drained]
+            let kinds: [WaitReason.Kind] = [
+                .noQuorum, .recovery, .noEligibleNode, .unknownEligibility, .drained,
+            ]
             return wait.flatMap { kinds.contains($0.kind) ? WaitView($0) : nil }
         }
     }

@@ -95,6 +95,7 @@ extension NodeView {
         evicted = node.eviction.map { Quantities.text($0.time) }
         evictedBy = node.eviction.map { $0.authorName ?? "\($0.author)" }
         drain = node.drain.map(DrainView.init)
+        problems = node.problems?.map(\.rawValue)
     }
 }
 

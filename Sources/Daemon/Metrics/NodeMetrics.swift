@@ -71,10 +71,12 @@ struct NodeMetrics: Sendable {
         text.gauge(
             "magpie_healthy", "1 if this node finds no problem in the cluster, else 0.",
             isOn: health.isHealthy)
+        // Each node exports its own troubles, so that an alert names the right one, and only once.
+        let own = health.findings.filter { !$0.isPeersOwn }.map(\.code)
         for code in ClusterHealth.Finding.Code.allCases {
             text.gauge(
                 "magpie_health_finding", "1 for each problem or note that this node finds, else 0.",
-                [("code", code.rawValue)], isOn: health.findings.contains { $0.code == code })
+                [("code", code.rawValue)], isOn: own.contains(code))
         }
     }
 

@@ -45,9 +45,7 @@ struct KeyFiles: Sendable {
     }
 
     private func read(_ file: String) throws -> [UInt8]? {
-        let remedy =
-            "restore it from a backup, or move the data directory away and join again; the other "
-            + "nodes have copies of this node's tasks"
+        let remedy = "restore it from a backup, or else \(DurableDamage.remedy)"
         guard let data = try DataDirectory.read(file, remedy: remedy) else { return nil }
         guard data.count == NodeKey.seedSizeBytes else {
             throw StartFailure("\(file): the file is corrupt; \(remedy)")

@@ -48,7 +48,7 @@ struct Sponsor {
             return objection
         }
         guard metadata.features >= level else {
-            emit(.olderJoinerRefused(name: metadata.name))
+            emit(.olderJoinerRefused(name: metadata.name, release: metadata.release))
             // A node without a level can't decode `olderVersion`, and would wait for another answer.
             return [.refuse(metadata.features == .initial ? .malformed : .olderVersion)]
         }

@@ -4,7 +4,7 @@ package import Model
 package struct NodeMetadata: Hashable, Sendable {
     /// Its name, for people.
     package var name: String
-    /// The version of its software.
+    /// What its software calls its version; people are shown `release`.
     package var version: String
     /// What it gives to tasks.
     package var capacity: Resources
@@ -19,6 +19,8 @@ package struct NodeMetadata: Hashable, Sendable {
     package var features = FeatureLevel.initial
     /// Its drain, while an operator has taken it out of service; `isEligible` is false then.
     package var drain: NodeDrain?
+    /// What it can run, and what is wrong with it; `nil` before `FeatureLevel.release3`.
+    package var report: NodeReport?
 
     /// The largest encoding, in bytes: it must fit a datagram beside signatures.
     package static let sizeBytesMax = 512
@@ -31,6 +33,9 @@ package struct NodeMetadata: Hashable, Sendable {
 
     /// Whether others can read it; a node whose metadata is too large would be invisible.
     package var isWithinBounds: Bool { (try? NodeMetadata(decoding: encoded)) != nil }
+
+    /// The release that it runs: 0.2.0 calls itself 0.1.0, and differs by its feature level.
+    package var release: String { version == "0.1.0" && features >= .schedules ? "0.2.0" : version }
 
     /// Makes metadata.
     package init(
@@ -62,6 +67,15 @@ extension NodeMetadata: WireCodable {
         if features > .initial { fields.field(7) { $0.varint(UInt64(features.value)) } }
         if !capacity.counts.isEmpty { fields.field(8) { capacity.counts.encode(into: &$0) } }
         if let drain { fields.field(11) { drain.encode(into: &$0) } }
+        if let report {
+            fields.field(12) {
+                $0.byte(report.abilities)
+                $0.raw([UInt8(report.troubles >> 8), UInt8(report.troubles & 0xFF)])
+            }
+            if let grants = report.grants {
+                fields.field(13) { $0.list(grants) { $0.varint(UInt64($1)) } }
+            }
+        }
         writer.blob(fields.bytes)
     }
 
@@ -90,6 +104,15 @@ extension NodeMetadata: WireCodable {
             case 7: features = FeatureLevel(try content.varint32())
             case 8: capacity.counts = try ResourceCounts(from: &content)
             case 11: drain = try NodeDrain(from: &content)
+            case 12:
+                report = NodeReport(abilities: try content.byte(), grants: nil)
+                let troubles = try content.raw(2).reduce(0) { $0 << 8 | UInt16($1) } as UInt16
+                report?.troubles = troubles
+            case 13:
+                let grants = try content.list(max: NodeMetadata.sizeBytesMax) {
+                    (reader) throws(CodecError) in try reader.varint32()
+                }
+                report?.grants = grants
             default:
                 return false
             }

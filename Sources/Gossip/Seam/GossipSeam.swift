@@ -49,7 +49,7 @@ package enum GossipEffect: Sendable {
     /// No seed answered.
     case joinUnreachable
     /// A node with this name may not join, because it lacks `Membership.requiredFeatures`.
-    case olderJoinerRefused(name: String)
+    case olderJoinerRefused(name: String, release: String)
     /// Bytes were dropped, for this reason.
     case dropped(reason: String)
     /// Another daemon with this node's key is alive at that address. It is the younger one, and the

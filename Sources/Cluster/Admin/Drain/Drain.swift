@@ -96,7 +96,10 @@ struct Drain: Sendable {
     /// Acts on the drain that is on disk: one that is new, changed or gone.
     private mutating func follow(_ context: Context) -> [Action] {
         current = store.saved
-        var actions: [Action] = [.gossip(.updateMetadata(metadata.advertising(current)))]
+        var advertised = metadata.advertising(current)
+        let former = context.membership.member(context.membership.id)?.metadata
+        advertised.report?.troubles = former?.report?.troubles ?? 0
+        var actions: [Action] = [.gossip(.updateMetadata(advertised))]
         hasMoved = false
         deadline = current?.deadline.map {
             context.now + min(max($0 - context.wall, .zero), DrainCommand.deadlineMax)

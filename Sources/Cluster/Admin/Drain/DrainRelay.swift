@@ -98,8 +98,9 @@ struct DrainRelay: Sendable {
             guard member.metadata.features < .schedules else { return nil }
             return Refusal(
                 .conflict,
-                "\(node) runs an older version that can't be drained; upgrade it first (its tasks "
-                    + "survive the restart), or run 'daemon leave' on it")
+                "\(node) runs an older version (\(member.metadata.release)) that can't be drained; "
+                    + "upgrade it first (its tasks survive the restart), or run 'daemon leave' "
+                    + "on it")
         }
     }
 }

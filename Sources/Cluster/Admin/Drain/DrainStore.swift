@@ -157,10 +157,12 @@ extension NodeMetadata {
         guard let drain else { return self }
         var metadata = self
         (metadata.isEligible, metadata.drain) = (false, drain)
+        if !metadata.isWithinBounds { metadata.report?.grants = nil }
         while !metadata.isWithinBounds, metadata.drain?.reason.popLast() != nil {}
         if !metadata.isWithinBounds { metadata.drain?.since = nil }
         if !metadata.isWithinBounds { metadata.drain?.deadline = nil }
         if !metadata.isWithinBounds { metadata.profile = nil }
+        if !metadata.isWithinBounds { metadata.report = nil }
         if !metadata.isWithinBounds { metadata.drain = nil }
         return metadata
     }

@@ -1,0 +1,109 @@
+import Gossip
+import Model
+
+/// What a node can do for a task, and what its operator allows.
+///
+/// A node knows its own directories and capabilities by name. Peers know fingerprints of them, which
+/// serve explanations and turns, and never permit anything.
+struct NodeAbilities: Sendable {
+    /// The bits of `NodeReport.abilities`.
+    struct Flags: OptionSet, Sendable {
+        let rawValue: UInt8
+
+        static let runsTasks = Flags(rawValue: 1 << 0)
+        static let limitsResources = Flags(rawValue: 1 << 1)
+        static let limitsDisk = Flags(rawValue: 1 << 2)
+        static let allowsHostNetwork = Flags(rawValue: 1 << 3)
+        static let hasOtherUsers = Flags(rawValue: 1 << 4)
+        static let hasUsersToGive = Flags(rawValue: 1 << 5)
+    }
+
+    private enum Grants {
+        case named(directories: [String], capabilities: [String])
+        case fingerprints([UInt32])
+        case assumed(Bool)
+    }
+
+    private let flags: Flags
+    private let grants: Grants
+
+    /// This node's own.
+    init(_ configuration: NodeConfiguration) {
+        let settings: [(Flags, Bool)] = [
+            (.runsTasks, configuration.takesTasks),
+            (.limitsResources, configuration.limitsResources),
+            (.limitsDisk, configuration.limitsDisk),
+            (.allowsHostNetwork, configuration.allowsHostNetwork),
+            (.hasOtherUsers, configuration.hasOtherUsers),
+            (.hasUsersToGive, configuration.hasUsersToGive),
+        ]
+        flags = Flags(settings.filter(\.1).map(\.0))
+        grants = .named(
+            directories: configuration.volumesAllowed,
+            capabilities: configuration.capabilitiesAllowed)
+    }
+
+    /// A peer's; whatever it does not report counts as `assumption`.
+    init(_ member: NodeMetadata, assuming assumption: Bool) {
+        grants = member.report?.grants.map(Grants.fingerprints) ?? .assumed(assumption)
+        if let report = member.report {
+            flags = Flags(rawValue: report.abilities)
+        } else {
+            // Only a drain and --no-tasks make a member say that it takes no tasks.
+            let runsTasks = member.isEligible || member.drain != nil
+            flags = runsTasks ? assumption ? Flags(rawValue: .max) : .runsTasks : []
+        }
+    }
+
+    /// What peers are told.
+    var report: NodeReport {
+        guard case .named(let directories, let capabilities) = grants else {
+            return NodeReport(abilities: flags.rawValue, grants: nil)
+        }
+        // A directory begins with a slash, and a capability never does.
+        let fingerprints = (directories + capabilities).map { Self.fingerprint($0.utf8) }
+        return NodeReport(abilities: flags.rawValue, grants: Set(fingerprints).sorted())
+    }
+
+    func has(_ flag: Flags) -> Bool { flags.contains(flag) }
+
+    /// Whether a path lies in an allowed directory; the runner resolves symbolic links.
+    func allows(path: String) -> Bool {
+        switch grants {
+        case .assumed(let isAllowed): return isAllowed
+        case .named(let directories, _):
+            return directories.contains {
+                path == $0 || path.hasPrefix($0.hasSuffix("/") ? $0 : $0 + "/")
+            }
+        case .fingerprints(let allowed):
+            // The path itself, or a parent with or without its slash.
+            var hash = Self.fingerprint([])
+            for byte in path.utf8 {
+                let longer = Self.fingerprint(CollectionOfOne(byte), after: hash)
+                if byte == UInt8(ascii: "/"), allowed.contains(hash) || allowed.contains(longer) {
+                    return true
+                }
+                hash = longer
+            }
+            return allowed.contains(hash)
+        }
+    }
+
+    /// Whether a task may have a capability beyond the usual ones.
+    func allows(capability: String) -> Bool {
+        let names = [capability, Capabilities.all]
+        return switch grants {
+        case .assumed(let isAllowed): isAllowed
+        case .named(_, let capabilities): names.contains(where: capabilities.contains)
+        case .fingerprints(let allowed):
+            names.contains { allowed.contains(Self.fingerprint($0.utf8)) }
+        }
+    }
+
+    /// 32-bit FNV-1a; all versions must compute the same.
+    private static func fingerprint(
+        _ bytes: some Sequence<UInt8>, after start: UInt32 = 2_166_136_261
+    ) -> UInt32 {
+        bytes.reduce(start) { ($0 ^ UInt32($1)) &* 16_777_619 }
+    }
+}

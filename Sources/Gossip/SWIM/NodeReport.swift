@@ -1,0 +1,18 @@
+/// What a node tells its peers about the tasks that it can run, and about what is wrong with it.
+///
+/// Membership only carries it. The bits have a fixed size, so that new troubles always fit where the
+/// report did.
+package struct NodeReport: Hashable, Sendable {
+    /// One bit for each thing that the node can do for a task.
+    package var abilities: UInt8
+    /// One bit for each thing that is wrong with the node now.
+    package var troubles: UInt16 = 0
+    /// Fingerprints of the directories and capabilities that it allows; `nil` when they did not fit.
+    package var grants: [UInt32]?
+
+    /// Makes a report without troubles.
+    package init(abilities: UInt8, grants: [UInt32]?) {
+        self.abilities = abilities
+        self.grants = grants
+    }
+}

@@ -1,0 +1,74 @@
+import Foundation
+import Testing
+
+/// `health`, `run`, `status` and `why` give the cluster's answer, through any node.
+@Suite(
+    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .timeLimit(.minutes(4)))
+struct ClusterAnswerTests {
+    private func shell(at node: TestNode, in cluster: TestCluster) -> UserShell {
+        UserShell(folder: cluster.folder.appendingPathComponent("operator"), node: node)
+    }
+
+    @Test func `another node's full disk and its rules are known everywhere`() async throws {
+        let mount = MountPoint()
+        defer { mount.remove() }
+        try await TestCluster.run(
+            of: 2, ownOptions: [0: ["--allow-host-network"]],
+            preparing: { try mount.make(at: $0.nodes[1].dataDirectory, megabytes: 160) },
+            afterwards: { mount.remove() }
+        ) { cluster in
+            for node in cluster.nodes {
+                try await shell(at: node, in: cluster).run(
+                    """
+                    id=$(client run -d -v /srv:/v --network host true 2>run)
+                    client status "$id" >status
+                    client why "$id" >why
+                    for file in run status why; do
+                        grep 'node1 does not allow the volume /srv.*node2 .*host networking' $file
+                        grep 'restart node1 with --allow-volume /srv' $file
+                    done
+                    """)
+            }
+            try mount.fill()
+            let operatorShell = shell(at: cluster.nodes[0], in: cluster)
+            try await operatorShell.run(
+                """
+                await sh -c 'client health | grep "node node2 can.t write to its data directory"'
+                exits 1 client health >health
+                grep -x 'unhealthy: Work can start on 1 of 2 nodes.' health
+                client nodes | grep 'node2 .* disk_failing'
+                """)
+            try mount.empty()
+            try await operatorShell.run("await client health")
+        }
+    }
+
+    @Test func `the only backup is restored, and the advice brings it back to work`() async throws {
+        try await TestCluster.run(of: 3) { cluster in
+            let node = cluster.nodes[1]
+            let operatorShell = shell(at: node, in: cluster)
+            try await operatorShell.run("await sh -c 'client health | grep \"3 of 3 voters\"'")
+            for node in cluster.nodes { await node.stop() }
+            try await node.purge()
+            let directory = node.dataDirectory.path
+            try await operatorShell.run(
+                """
+                tar -C \(directory) -cf backup.tar .
+                mv \(directory) \(directory).old
+                mkdir -m 700 \(directory) && tar -C \(directory) -xf backup.tar
+                """)
+            try await node.start(["start"])
+            try await operatorShell.run(
+                """
+                await sh -c 'client health | grep "nodes node1, node3 are"'
+                exits 1 client health >health
+                grep 'can no longer vote' health
+                grep 'daemon recover-lock' health
+                exits 1 grep -E 'leave|empty|evict' health
+                await daemon recover-lock --data-dir \(directory)
+                client run --ack 1 true
+                """)
+        }
+    }
+}
