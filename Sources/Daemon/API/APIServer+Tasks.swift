@@ -35,7 +35,10 @@ extension APIServer {
         try checkRepeat(of: task, status.spec)
         var view = TaskView(status)
         view.waiting = try await announcedWait(of: task)
-        let parts = notices + (try await self.notices(view.waiting, copies: copies, asked: ack))
+        var parts = notices + (try await self.notices(view.waiting, copies: copies, asked: ack))
+        if status.spec.account?.otherGroups.count == UnixAccount.otherGroupsMax {
+            parts.append("the task has only your lowest \(UnixAccount.otherGroupsMax) other groups")
+        }
         return try json(
             SubmitReply(
                 task: view, copies: copies,
