@@ -55,7 +55,7 @@ import Testing
             labels: [])
         (node.evicted, node.evictedBy, node.resources) = ("t", "n", [:])
         (node.reserved, node.used) = (AmountView(.zero), AmountView(.zero))
-        node.drain = DrainView(state: "drained")
+        (node.drain, node.problems) = (DrainView(state: "drained"), [])
         #expect(try keys(node) == schema("Node"))
         #expect(try keys(EvictRequest(cascade: true)) == schema("Evict"))
         #expect(try keys(EvictionView(evicted: [])) == schema("Evicted"))
@@ -131,12 +131,14 @@ import Testing
         var drain = DrainStatusView(node: "n", state: "draining")
         (drain.reason, drain.since, drain.deadline) = ("r", "t", "t")
         (drain.secondsLeft, drain.waitingFor) = (1, "tasks")
+        var health = HealthView(
+            healthy: true, canStartWork: true, summary: "s", tolerance: "t", node: "n")
+        health.unconfirmed = 0
         let samples: [String: any Encodable] = [
             "DrainRequest": DrainRequest(deadlineSeconds: 1, force: true, reason: "r"),
             "Drain": DrainView(state: "s", reason: "r", since: "t", deadline: "t"),
             "DrainStatus": drain,
-            "Health": HealthView(
-                healthy: true, canStartWork: true, summary: "s", tolerance: "t", node: "n"),
+            "Health": health,
             "HealthFinding": HealthFindingView(
                 isFailure: true, code: "c", message: "m", remedy: "r", nodes: []),
             "AddSchedule": add, "Schedule": schedule, "ScheduleRun": run,
