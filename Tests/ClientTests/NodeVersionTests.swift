@@ -15,7 +15,7 @@ import Testing
     }
 
     private func lastColumns(_ nodes: [NodeView]) -> [[String]] {
-        NodesListCommand.table(nodes, isWide: false).rows.map { Array($0.dropFirst(8)) }
+        NodesListCommand.table(nodes, isWide: false).rows.dropFirst().map { Array($0.dropFirst(8)) }
     }
 
     @Test func `versions and problems get a column only when there is something to see`() {

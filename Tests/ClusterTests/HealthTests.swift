@@ -136,7 +136,7 @@ extension FileCluster {
         seen.append(failures())
         rig.finishWrites()
         rig.run(for: .seconds(2))
-        #expect(seen + [failures()] == [[], [.diskFailing], []])
+        #expect(seen + [failures()] == [[], [.noWorkers, .diskFailing], []])
     }
 
     @Test func `a node without a quorum is not ready, except just after its start`() throws {

@@ -62,7 +62,7 @@ import Testing
         let cluster = try FileCluster(4, older: [3])
         cluster.put(inputs, on: 0)
         let refusal = try #require(cluster.reply(0, submission())?.refusal)
-        #expect(refusal.code == .conflict && refusal.message.contains("version: node3;"))
+        #expect(refusal.code == .conflict && refusal.message.contains("version: node3 (0.1.0);"))
         // No log is stored meanwhile, and the older node hears nothing new.
         let plain = try cluster.launch(TaskSpec(command: ["true"]), as: FileCluster.task(2))
         cluster.tell(plain.node, .container(plain.id, .exited(ExitStatus(code: 0))))

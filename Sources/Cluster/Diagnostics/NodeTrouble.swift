@@ -54,7 +54,7 @@ enum NodeTrouble: UInt16, CaseIterable, Sendable {
         let (watch, stealer) = (node.warnings.troubles, node.scheduler.stealer)
         let wantsWork = node.configuration.takesTasks && node.lifecycle.takesWork
         switch self {
-        case .noLease: return watch.isLeaseOverdue(at: now) && !node.lock.holdsLease(at: now)
+        case .noLease: return watch.isLeaseOverdue(at: now) && node.lacksUsableLease(at: now)
         case .lockStalled:
             return isOverdue(node.lock.unansweredSince) && node.lock.holdsLease(at: now)
         case .diskFailing:
@@ -128,11 +128,9 @@ extension NodeTrouble {
                 + "daemon's log"
         case .diskHanging: "check that disk on \(node) and what else uses it, or stop the daemon"
         case .runtimeFailing, .runtimeUnproven:
-            "run 'daemon doctor' on \(node), and read the daemon's log; this ends when a task "
-                + "starts there, or the daemon restarts"
-        case .containersStuck:
-            "look for a mount or a container runtime that hangs on \(node); the daemon's log names "
-                + "the tasks"
+            "run 'daemon doctor' on \(node) and read the daemon's log (this ends when a task starts "
+                + "there, or the daemon restarts)"
+        case .containersStuck: "look for a mount or a container runtime that hangs on \(node)"
         case .memoryLow: "free memory on \(node)"
         case .blobStoreFull:
             "restart \(node) with a larger --files-max, or cancel queued tasks with large inputs"

@@ -7,8 +7,10 @@ struct ObstacleSummary {
         /// In order; there is at least one.
         let names: [String]
 
-        /// A node that is meant to run no tasks is the last one to change.
-        var distance: Int { reasons == [.noTasks] ? .max : reasons.count }
+        /// How many settings must change; a node that is meant to run no tasks comes last.
+        var distance: Int {
+            reasons == [.noTasks] ? .max : reasons.count { !$0.isTrouble && !$0.isDrain }
+        }
     }
 
     /// How many groups of nodes are described.

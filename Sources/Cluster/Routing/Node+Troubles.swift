@@ -4,6 +4,11 @@ import Model
 
 /// Tells the peers what is wrong with this node.
 extension Node {
+    /// Whether the node has no lease, or one under which it may not claim: that of an earlier process.
+    func lacksUsableLease(at now: Instant) -> Bool {
+        !lock.holdsLease(at: now) || lifecycle.phase == .active && !lease.allowsClaims
+    }
+
     /// Call it with each report of the machine.
     mutating func announceTroubles(at now: Instant, emit: (NodeEffect) -> Void) {
         // A node that has said goodbye signs nothing more.
@@ -11,7 +16,7 @@ extension Node {
             let own = membership.member(id), own.state == .alive
         else { return }
         let lacksLease =
-            !lock.holdsLease(at: now) && !lock.isRecovering
+            lacksUsableLease(at: now) && !lock.isRecovering
             && QuorumLoss(diagnosing: lock, membership) == nil
         warnings.troubles.machineReported(
             isDiskFull: scheduler.stealer.pressure?.isDiskFull == true, lacksLease: lacksLease,

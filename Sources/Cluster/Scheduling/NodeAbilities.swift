@@ -61,7 +61,7 @@ struct NodeAbilities: Sendable {
             return NodeReport(abilities: flags.rawValue, grants: nil)
         }
         // A directory begins with a slash, and a capability never does.
-        let fingerprints = (directories + capabilities).map { Self.fingerprint($0.utf8) }
+        let fingerprints = (directories + capabilities).map { Self.hash($0.utf8) }
         return NodeReport(abilities: flags.rawValue, grants: Set(fingerprints).sorted())
     }
 
@@ -77,15 +77,15 @@ struct NodeAbilities: Sendable {
             }
         case .fingerprints(let allowed):
             // The path itself, or a parent with or without its slash.
-            var hash = Self.fingerprint([])
+            var prefix = Self.hash([])
             for byte in path.utf8 {
-                let longer = Self.fingerprint(CollectionOfOne(byte), after: hash)
-                if byte == UInt8(ascii: "/"), allowed.contains(hash) || allowed.contains(longer) {
+                let longer = Self.hash(CollectionOfOne(byte), after: prefix)
+                if byte == UInt8(ascii: "/"), allowed.contains(prefix) || allowed.contains(longer) {
                     return true
                 }
-                hash = longer
+                prefix = longer
             }
-            return allowed.contains(hash)
+            return allowed.contains(prefix)
         }
     }
 
@@ -96,12 +96,12 @@ struct NodeAbilities: Sendable {
         case .assumed(let isAllowed): isAllowed
         case .named(_, let capabilities): names.contains(where: capabilities.contains)
         case .fingerprints(let allowed):
-            names.contains { allowed.contains(Self.fingerprint($0.utf8)) }
+            names.contains { allowed.contains(Self.hash($0.utf8)) }
         }
     }
 
     /// 32-bit FNV-1a; all versions must compute the same.
-    private static func fingerprint(
+    private static func hash(
         _ bytes: some Sequence<UInt8>, after start: UInt32 = 2_166_136_261
     ) -> UInt32 {
         bytes.reduce(start) { ($0 ^ UInt32($1)) &* 16_777_619 }
