@@ -26,6 +26,7 @@
 
 #include "frames.h"
 #include "members.h"
+#include "overwrites.h"
 #include "process.h"
 #include "system.h"
 
@@ -171,13 +172,16 @@ static bool run_member(char **command) {
 static int run_members(char **command) {
     take_over_signals();
     memory_kills = memory_kill_count();
+    watch_folder(settings.work_folder);
     int success_count = 0;
     for (int position = 0; position < settings.member_count; position++) {
         handle_signals(NULL);
         if (is_stopped) break;
         next_member();
         success_count += run_member(command);
+        look_for_overwrites(position == 0 || position == settings.member_count - 1);
     }
+    log_overwrites();
     log_summary();
     if (success_count == settings.member_count) return 0;
     return is_stopped ? 128 + settings.stop_signal : 1;

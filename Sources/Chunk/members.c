@@ -1,8 +1,10 @@
-// The file is a sequence of fields that each end with a NUL byte: a version, five settings, and
-// then each member's index and, if the array has entries, its entry. It is read one member at a time.
+// The file is a sequence of fields that each end with a NUL byte: a version, five settings, in
+// version 2 the work folder, and then each member's index and, if the array has entries, its entry. It
+// is read one member at a time.
 #define _GNU_SOURCE
 #include "members.h"
 
+#include <limits.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -52,12 +54,15 @@ struct settings open_members(const char *path, char **command) {
     struct settings settings;
     file = fopen(path, "re");
     if (file == NULL) die("open the list of members");
-    read_number(1, 1);
+    bool has_work_folder = read_number(1, 2) == 2;
     settings.member_count = (int)read_number(1, member_count_max);
     has_entries = read_number(0, 1) == 1;
     settings.stop_signal = (int)read_number(1, NSIG - 1);
     settings.timeout_ms = read_number(0, INT64_MAX / 2);
     settings.grace_ms = read_number(0, INT64_MAX / 2);
+    static char work_folder[PATH_MAX];
+    if (has_work_folder) read_field(work_folder, sizeof work_folder - 1);
+    settings.work_folder = work_folder;
     strcpy(entry_setting, ENTRY_PREFIX);
     if (putenv(index_setting) != 0 || (has_entries && putenv(entry_setting) != 0))
         die("set the environment");

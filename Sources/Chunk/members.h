@@ -10,6 +10,7 @@ struct settings {
     int stop_signal;
     uint64_t timeout_ms;  // 0 for none
     uint64_t grace_ms;
+    const char *work_folder;  // empty if the task keeps no files
 };
 
 // Reads the settings, and points each argument that is exactly {} at the current entry.

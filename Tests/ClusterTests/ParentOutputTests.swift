@@ -50,7 +50,8 @@ import Testing
             cluster.put(FileTree(digest: digest, sizeBytes: 1, entryCount: 1), on: 1)
             cluster.tell(1, .blobs(.fetched(root, .complete)))
         }
-        let imported = ImportedFiles(parent: parent, trees: trees.map(\.digest), path: "out")
+        let parts = zip(trees, 1...).map { OutputPart(tree: $0.digest, firstIndex: $1) }
+        let imported = ImportedFiles(parent: parent, parts: parts, path: "out")
         #expect(cluster.createdSpec(of: child)?.files?.imports == [imported])
         #expect(cluster[1].trees.isSuperset(of: imported.trees))
     }

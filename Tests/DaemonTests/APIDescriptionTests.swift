@@ -111,8 +111,9 @@ import Testing
     @Test func `every field of arrays, dependencies, schedules, retry and cancel is described`()
         throws
     {
-        let progress = ArrayProgressView(
+        var progress = ArrayProgressView(
             members: 1, chunks: 1, counts: [:], failedIndices: "1", stopReason: "r")
+        (progress.retryOf, progress.omittedMembers) = ([], 1)
         var chunk = ChunkView(number: 0, indices: "1", state: "failed")
         (chunk.failedIndices, chunk.exitCode) = ("1", 1)
         (chunk.node, chunk.outputs) = ("n", OutputsView())

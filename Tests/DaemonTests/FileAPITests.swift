@@ -149,7 +149,7 @@ import Testing
         let tree = TreeView(digest: "d", sizeBytes: 1, entries: 1)
         let values: [String: any Encodable] = [
             "Tree": tree, "BlobList": BlobList(digests: []), "Snapshot": SnapshotRequest(path: "p"),
-            "Outputs": OutputsView(files: tree, log: tree, error: "e", lost: true),
+            "Outputs": OutputsView(files: tree, log: tree, error: "e", lost: true, notices: []),
             "TreeCopy": TreeCopyRequest(ack: "2"),
             "TreeCopyProgress": TreeCopyProgress(bytes: 1, copies: 1, error: "e"),
         ]

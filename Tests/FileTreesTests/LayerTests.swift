@@ -4,32 +4,64 @@ import Testing
 @testable import FileTrees
 
 @Suite(.timeLimit(.minutes(5))) struct LayerTests {
+    /// Two trees, each made by a script, and what the folder holds when both are unpacked.
+    struct Row: Sendable, CustomTestStringConvertible {
+        var first: String
+        var second: String
+        var path = ""
+        var suffix: String? = ".2"
+        var expected: String
+        /// What the unpacker reports as renamed or displaced.
+        var clashes: String?
+        var testDescription: String { expected }
+    }
+
     @Test(arguments: [
-        ("echo 1 >f; echo 1 >g", "echo 2 >f", "", "f=2 g=1"),
-        ("mkdir d; echo 1 >d/f; chmod 500 d", "mkdir d; echo 2 >d/g", "", "d/ d/f=1 d/g=2"),
-        ("mkdir -p d/e; ln -s ../../../outside d/e/l; chmod 500 d/e", "echo 2 >d", "", "d=2"),
-        ("ln -s ../outside d", "mkdir d; echo 2 >d/kept", "", "d/ d/kept=2"),
-        ("ln -s ../outside/kept f", "echo 2 >f", "", "f=2"),
-        ("echo 1 >f", "ln -s g f", "", "f->g"),
-        ("echo 1 >f", "mkdir d; echo 2 | tee f d/f d/ff >d/g", "d/f", "d/ d/f=2 f=1"),
-        ("echo 1 >d", "mkdir d; echo 2 >d/g", "d/f", "d=1"),
+        Row(
+            first: "echo 1 | tee f g >h", second: "echo 2 | tee f >g; echo 1 >h",
+            expected: "f=1 f.2=2 g=1 g.2=2 h=1", clashes: "'f.2' and 1 more"),
+        Row(
+            first: "echo 1 | tee f >f.2", second: "echo 2 >f", expected: "f=1 f.2=1 f.2.2=2",
+            clashes: "'f.2.2'"),
+        Row(
+            first: "mkdir d; echo 1 >d/f; chmod 500 d", second: "mkdir d; echo 2 >d/g",
+            expected: "d/ d/f=1 d/g=2"),
+        Row(
+            first: "mkdir d; echo 1 >d/f", second: "echo 2 >d", expected: "d/ d.2=2 d/f=1",
+            clashes: "'d.2'"),
+        Row(
+            first: "ln -s ../outside d", second: "mkdir d; echo 2 >d/kept",
+            expected: "d->../outside d.2/ d.2/kept=2", clashes: "'d.2'"),
+        Row(
+            first: "ln -s ../outside/kept f", second: "echo 2 >f",
+            expected: "f->../outside/kept f.2=2", clashes: "'f.2'"),
+        Row(
+            first: "echo 1 | tee d f >g", second: "mkdir d; echo 2 | tee d/f e >f; echo 1 >g",
+            suffix: nil, expected: "d=1 e=2 f=1 g=1", clashes: "'d' and 1 more"),
+        Row(
+            first: "echo 1 >f", second: "mkdir d; echo 2 | tee f d/f d/ff >d/g", path: "d/f",
+            expected: "d/ d/f=2 f=1"),
+        Row(first: "echo 1 >d", second: "mkdir d; echo 2 >d/g", path: "d/f", expected: "d=1"),
     ])
-    func `a later tree replaces an earlier one, and all counts as input`(
-        first: String, second: String, path: String, expected: String
-    ) throws {
+    func `the first tree keeps a name, clashes are reported, and all counts as input`(row: Row)
+        throws
+    {
+        let (first, second) = (row.first, row.second)
         let (scratch, store) = (try Scratch(), TestStore())
         try scratch.shell(
             "mkdir 1 2 work outside; echo k >outside/kept; (cd 1; \(first)); cd 2; \(second)")
         var options = UnpackOptions()
         options.baselinePath = scratch["baseline"]
         let layers = LayeredUnpacker(into: scratch["work"], options: options)
-        for (name, path) in [("1", ""), ("2", path)] {
+        for (name, path) in [("1", ""), ("2", row.path)] {
             let tree = try TreeManifest(root: store.pack(scratch[name]).tree.digest, from: store)
-            try layers.add(tree, below: TreePath(path), from: store)
+            try layers.add(tree, below: TreePath(path), suffix: row.suffix, from: store)
         }
         try layers.finish()
         #expect(
-            try scratch.summary("work") + " " + scratch.summary("outside") == expected + " kept=k")
+            try scratch.summary("work") + " " + scratch.summary("outside") == row.expected
+                + " kept=k")
+        #expect((row.suffix == nil ? layers.displaced : layers.renamed).text == row.clashes)
         try scratch.shell("echo 3 >work/new")
         let changed = try store.pack(scratch["work"]) {
             $0.selection = .changed(baseline: scratch["baseline"])

@@ -117,13 +117,13 @@ struct WorkInputTests {
         }
     }
 
-    @Test func `parents' outputs go over the inputs in order, and are not outputs again`()
+    @Test func `parents' outputs take their names before the inputs, and are not outputs again`()
         async throws
     {
         try await RunnerBench.run { bench in
             let parts = try ["echo 1 | tee a >out/f", "echo 2 | tee b out/f >out/g", "echo 3 >c"]
                 .map {
-                    try bench.upload("mkdir out; \($0)").digest
+                    OutputPart(tree: try bench.upload("mkdir out; \($0)").digest)
                 }
             var spec = bench.task(
                 "grep -r . | sort; echo n >out/new", inputs: try bench.upload("echo 0 | tee a >own")
@@ -133,12 +133,15 @@ struct WorkInputTests {
             spec.files?.fallbackProgram = "sh"
             let parent = bench.newID().task
             spec.files?.imports = [
-                ImportedFiles(parent: parent, trees: [parts[0]], path: ""),
-                ImportedFiles(parent: parent, trees: [], path: ""),
-                ImportedFiles(parent: parent, trees: parts, path: "out/f"),
+                ImportedFiles(parent: parent, parts: [parts[0]], path: ""),
+                ImportedFiles(parent: parent, parts: [], path: ""),
+                ImportedFiles(parent: parent, parts: Array(parts[1...]), path: "out/f"),
             ]
             let (_, text, outputs) = try await bench.complete(spec)
-            #expect(text == "a:1\nout/f:2\nown:0\n")
+            let copy = "out/f.task-" + parent.description.suffix(12)
+            #expect(text == "a:1\n\(copy):1\nout/f:2\nown:0\n")
+            #expect(outputs.inputNotice?.contains("kept as '\(copy)'") == true)
+            #expect(outputs.inputNotice?.contains("replaced the uploaded 'a'") == true)
             #expect(try bench.listing(outputs.files) == ["out/", "out/new=n"])
             spec.files?.imports[2].path = "out/none"
             let failure = try await bench.failure(spec)

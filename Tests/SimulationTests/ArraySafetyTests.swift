@@ -16,6 +16,7 @@ import Testing
         var isBudgetTight = false
         var hasLargeArray = false
         var hasHugeArray = false
+        var hasRetries = false
 
         var scenarios: [Scenario] {
             (seed..<seed + 50).map { seed in
@@ -27,6 +28,7 @@ import Testing
                 scenario.arrayShare = 1
                 scenario.hasLargeArray = hasLargeArray
                 scenario.hasHugeArray = hasHugeArray
+                scenario.hasRetries = hasRetries
                 scenario.isBudgetTight = isBudgetTight
                 scenario.isRollingUpgrade = false
                 scenario.awaitsCleanup = false
@@ -97,6 +99,10 @@ import Testing
                 .dependentCanceled,
             ]),
         Exercise(
+            testDescription: "a retry gives the files of the array before it",
+            run: Run(faults: [.crash, .loss], retention: 2, hasRetries: true),
+            paths: [.retryOutputsImported]),
+        Exercise(
             testDescription: "an array is large", run: Run(tasks: 1, hasLargeArray: true),
             paths: [.arrayWithSeveralPages]),
         Exercise(
@@ -132,6 +138,13 @@ import Testing
 
     @Test func `a canceled chunk may be closed by another node while its own stores too late`() {
         #expect(World.run(Scenario(seed: 1_817, nodeCount: 5, taskCount: 200)).violation == nil)
+    }
+
+    @Test func `a canceled chunk keeps its outputs when another node's close comes first`() {
+        // As `simulate run --nodes 5 --tasks 200 --faults all --seed 710000365`.
+        var scenario = Scenario(seed: 710_000_365, nodeCount: 5, taskCount: 200)
+        (scenario.deviceChance, scenario.drainChance, scenario.hasTimedWork) = (0.3, 0.3, true)
+        #expect(World.run(scenario).violation == nil)
     }
 
     @Test func `every counted path has a run that takes it`() {

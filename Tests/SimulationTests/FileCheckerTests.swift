@@ -33,6 +33,7 @@ import Testing
         /// The attempt whose outputs each node shows, in turn.
         var outputs: [UInt8?]
         var storingSeconds: Int64 = 1
+        var isFromRow = false
         var problem: String?
     }
 
@@ -42,6 +43,12 @@ import Testing
         Shown(outputs: [nil], problem: "the outputs of its attempt 1.2 are missing"),
         Shown(outputs: [2, nil], problem: "another node showed other outputs"),
         Shown(outputs: [nil], storingSeconds: 10),
+        Shown(state: .canceled, outputs: [nil, 2], isFromRow: true),
+        Shown(state: .canceled, outputs: [nil, 2], problem: "another node showed other outputs"),
+        Shown(
+            state: .canceled, outputs: [3], isFromRow: true,
+            problem: "none of its attempts stored its outputs"),
+        Shown(outputs: [2], isFromRow: true, problem: "its outputs are not those of its close"),
         Shown(state: .lost, outputs: [nil]),
         Shown(state: .lost, outputs: [1], problem: "its outputs are not those of its attempt 1.2"),
     ])
@@ -57,7 +64,9 @@ import Testing
         }
         checker.granted(Self.attempt(3), latest: Self.attempt(2).token)
         let problems = try row.outputs.compactMap {
-            checker.saw(try Self.status(row.state, outputsOf: $0), storesLogs: true, at: end)
+            var status = try Self.status(row.state, outputsOf: $0)
+            status.outputs.isFromRow = row.isFromRow && $0 != nil
+            return checker.saw(status, storesLogs: true, at: end)
         }
         #expect(problems.first == row.problem)
     }

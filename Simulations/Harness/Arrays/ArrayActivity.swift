@@ -44,6 +44,8 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case taskOutputsImported
     /// A container was given the outputs of several chunks of an array.
     case arrayOutputsImported
+    /// A container was given the outputs of a retry, with those of the arrays before it.
+    case retryOutputsImported
     /// A dependent was canceled because a parent's end did not meet its condition.
     case dependentCanceled
     /// A dependent has failed because a parent was collected.

@@ -71,9 +71,9 @@ package struct ArrayLedger: Sendable {
             })
     }
 
-    /// The output files of the chunks, in order.
-    package var outputFiles: [BlobDigest] {
-        finishedChunks.compactMap { closes[$0]?.storedOutputs.files?.digest }
+    /// The closes of the chunks whose files count as outputs, in order.
+    var closesWithCompleteMembers: [TaskOutcome] {
+        finishedChunks.filter { states(ofChunk: $0).contains(.complete) }.compactMap { closes[$0] }
     }
 
     /// Why the array cannot have ended so; `nil` when it can.

@@ -77,7 +77,9 @@ extension World {
         for number in ended.suffix(chunksMax) {
             let status = node.ask { $0.chunk(ChunkID(array: array, number: number)) }
             let close = ledger.closes[number]
-            if status?.state != close?.kind.shownState || status?.outputs != close?.storedOutputs {
+            if status?.state != close?.kind.shownState
+                || status?.outputs.committed != close?.storedOutputs
+            {
                 return "shows another result of chunk \(number) than the lock has"
             }
         }

@@ -42,7 +42,9 @@ extension World {
             if let size = (planned.isEmpty ? firstSize : nil) ?? drawnSize {
                 makeArray(of: &job, size)
             }
-            planCancel(of: plan(job, at: due), after: due)
+            let number = plan(job, at: due)
+            planCancel(of: number, after: due)
+            planRetry(of: number, after: due)
             planned.append(job)
             // Some dependents come when their parents have ended, or are about to be collected.
             let pause: Duration = arrays.random.happens(0.1) ? .seconds(20) : .milliseconds(600)

@@ -27,7 +27,8 @@ extension World {
     func checkImports(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard arrays.share > 0, let job = job(owning: id.task) else { return }
         let expected = imports(of: job)
-        guard spec.files?.imports.filter({ !$0.trees.isEmpty }) ?? [] == expected,
+        let given = spec.files?.imports.filter { !$0.trees.isEmpty } ?? []
+        guard given.map({ ImportedFiles($0.trees, of: $0.parent, path: $0.path) }) == expected,
             (spec.files != nil) == job.hasFiles
         else {
             return checker.fail(
@@ -36,6 +37,7 @@ extension World {
         for imported in expected {
             if imported.trees.count > 1 { count(.arrayOutputsImported) }
             if arrayChecker.ledgers[imported.parent] == nil { count(.taskOutputsImported) }
+            if sources(of: imported.parent).count > 1 { count(.retryOutputsImported) }
         }
     }
 
@@ -43,21 +45,27 @@ extension World {
     func imports(of job: Job) -> [ImportedFiles] {
         job.spec.dependencies.compactMap { dependency in
             guard let path = dependency.upload else { return nil }
-            let own = arrayChecker.close(of: dependency.parent)?.storedOutputs.files
-            let trees =
-                arrayChecker.ledgers[dependency.parent]?.outputFiles ?? own.map { [$0.digest] }
-                ?? []
-            return trees.isEmpty
-                ? nil : ImportedFiles(parent: dependency.parent, trees: trees, path: path)
+            let trees = outputCloses(of: dependency.parent).compactMap(
+                \.storedOutputs.files?.digest)
+            return trees.isEmpty ? nil : ImportedFiles(trees, of: dependency.parent, path: path)
         }
     }
 
-    /// Whether a parent whose outputs a job takes could not store all of them.
+    /// Whether a parent whose outputs a job takes could not store all of them, or has lost some.
+    ///
+    /// A node that has not heard of a retry yet may collect the array before it.
     func hasParentWithoutOutputs(_ job: Job) -> Bool {
-        job.spec.dependencies.contains { dependency in
-            let chunks = arrayChecker.ledgers[dependency.parent].map { Array($0.closes.values) }
-            let closes = chunks ?? [arrayChecker.close(of: dependency.parent)].compactMap { $0 }
-            return dependency.upload != nil && closes.contains { $0.storedOutputs.failure != nil }
+        job.spec.dependencies.filter { $0.upload != nil }.contains { dependency in
+            outputCloses(of: dependency.parent).contains { $0.storedOutputs.failure != nil }
+                || sources(of: dependency.parent).dropLast().contains(where: arrayChecker.isDropped)
+        }
+    }
+
+    /// The closes that name a parent's outputs, in order.
+    private func outputCloses(of parent: TaskID) -> [TaskOutcome] {
+        sources(of: parent).flatMap { source in
+            arrayChecker.ledgers[source]?.closesWithCompleteMembers
+                ?? [arrayChecker.close(of: source)].compactMap { $0 }
         }
     }
 
@@ -113,9 +121,10 @@ extension World {
     /// The node that drops a task before any other knows no dependent that still needs it.
     func checkDependents(ofDropped task: TaskID, by machine: Machine) {
         guard arrays.share > 0, arrayChecker.close(of: task) != nil,
-            arrayChecker.isFirstDrop(of: task),
-            let dependent = openDependents(of: task, on: machine).first
+            arrayChecker.isFirstDrop(of: task)
         else { return }
+        checkRetries(ofDropped: task, by: machine)
+        guard let dependent = openDependents(of: task, on: machine).first else { return }
         checker.fail(
             "\(machine.name) collected task \(task), which task \(dependent.id) depends on", at: now
         )
@@ -135,5 +144,12 @@ extension World {
             self.job(of: dependency.parent).map(isExcused) == true
                 && !nodes.contains { $0.hasEnded(dependency.parent) }
         }
+    }
+}
+
+extension ImportedFiles {
+    /// An import of which only the trees are known.
+    fileprivate init(_ trees: [BlobDigest], of parent: TaskID, path: String) {
+        self.init(parent: parent, parts: trees.map { OutputPart(tree: $0) }, path: path)
     }
 }

@@ -66,10 +66,12 @@ package struct OutputChecker: Sendable {
     /// Without `storesLogs` an older member may have kept a task without files from storing its log.
     package mutating func saw(_ status: TaskStatus, storesLogs: Bool, at time: Int64) -> String? {
         if status.isUnconfirmed { return foreignTrees(in: status, of: status.token) }
-        if let known = confirmed[status.id] {
-            return known == status.outputs ? nil : "another node showed other outputs"
-        }
-        confirmed[status.id] = status.outputs
+        let (known, committed) = (confirmed[status.id], status.outputs.committed)
+        guard known ?? committed == committed else { return "another node showed other outputs" }
+        confirmed[status.id] = committed
+        if status.outputs.isFromRow { return problem(withOutputsFromRowIn: status) }
+        if let problem = droppedOutputs(of: status) { return problem }
+        guard known == nil else { return nil }
         let token = standingAttempt(of: status.id)
         if let problem = foreignTrees(in: status, of: token) { return problem }
         guard let token, isOwnOutcome(status, of: token),
@@ -95,6 +97,31 @@ package struct OutputChecker: Sendable {
 
     /// Whether the blob store has ever answered for this attempt.
     package func wasStored(_ id: ContainerID) -> Bool { attempts[id]?.answers.isEmpty == false }
+
+    /// Only a canceled task shows other outputs than its close, and only what an attempt has stored.
+    private func problem(withOutputsFromRowIn status: TaskStatus) -> String? {
+        guard status.state == .canceled else { return "its outputs are not those of its close" }
+        let shown = status.outputs
+        let isStored = attempts.contains { id, attempt in
+            id.task == status.id
+                && attempt.answers.contains {
+                    $0.files == shown.files && (shown.log == nil || $0.log == shown.log)
+                }
+        }
+        return isStored || shown.trees.isEmpty ? nil : "none of its attempts stored its outputs"
+    }
+
+    /// A canceled task has the files of the last attempt that ran on every node that knows its end.
+    ///
+    /// That holds whichever node closed it. A chunk's attempt may be made up from its result.
+    private func droppedOutputs(of status: TaskStatus) -> String? {
+        guard status.state == .canceled, status.outputs.isEmpty, status.spec.chunk == nil,
+            let last = status.attempts.last(where: { $0.started != nil }), last.phase > .lost,
+            let attempt = attempts[ContainerID(task: status.id, token: last.token)],
+            !attempt.answers.isEmpty, attempt.answers.allSatisfy({ $0.files != nil })
+        else { return nil }
+        return "the outputs of its attempt \(last.token) are missing"
+    }
 
     private func foreignTrees(in status: TaskStatus, of token: FencingToken?) -> String? {
         guard !status.outputs.trees.isEmpty else { return nil }
@@ -123,4 +150,9 @@ package struct OutputChecker: Sendable {
     private func isLate(_ attempt: Attempt, at time: Int64) -> Bool {
         attempt.wasLate || attempt.asked.map { time - $0 >= storeWait } ?? false
     }
+}
+
+extension AttemptOutputs {
+    /// What the task's close has of these outputs.
+    var committed: AttemptOutputs { isFromRow ? AttemptOutputs() : self }
 }

@@ -68,6 +68,7 @@ extension World {
             let count = clients.jobs.count {
                 machine.node?.hasEnded($0.id) == true
                     && openDependents(of: $0.id, on: machine).isEmpty
+                    && retries(of: $0.id, on: machine).isEmpty
             }
             guard count > countMax else { continue }
             return "\(machine.name) keeps \(count) ended tasks; the limit is \(countMax)"

@@ -106,7 +106,7 @@ extension World {
                 "task \(status.id) is \(status.state.rawValue) on \(machine.name), but \(problem)",
                 at: now)
         }
-        guard isFirst, !status.outputs.trees.isEmpty else { return }
+        guard isFirst, !status.outputs.committed.trees.isEmpty else { return }
         count(.outputsConfirmed)
         if outputChecker.isClosedBySuccessor(status.id) { count(.outputsClosedBySuccessor) }
     }
@@ -209,7 +209,10 @@ extension World {
         guard let status = machine.node?.ask({ chunk.flatMap($0.chunk) ?? $0.task(task) }),
             status.outputs.trees.contains(where: { $0.digest == tree })
         else { return nil }
-        let isTaken = openDependents(of: chunk?.array ?? task, on: machine).contains { dependent in
+        let owner = chunk?.array ?? task
+        let parents = [owner] + retries(of: owner, on: machine).map(\.id)
+        let isTaken = parents.flatMap { openDependents(of: $0, on: machine) }.contains {
+            dependent in
             unmetParent(of: dependent) == nil
                 && imports(of: dependent).contains { $0.trees.contains(tree) }
         }

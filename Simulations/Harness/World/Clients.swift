@@ -13,6 +13,8 @@ enum ClientStep {
     case insist(Int)
     /// Cancels all tasks with a label.
     case cancelLabel(String)
+    /// Waits for an array's end, and submits its members that are not complete.
+    case retryArray(Int)
     /// Reads a log or sends a signal, to see that it is answered.
     case meddle(Int)
     /// Declares a node gone whose disk was lost; repeated, since its session must end first.

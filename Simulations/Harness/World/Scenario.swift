@@ -61,6 +61,8 @@ package struct Scenario: Sendable {
     package var hasLargeArray: Bool?
     /// Whether an array of a million members is submitted and canceled; `nil` draws it.
     package var hasHugeArray: Bool?
+    /// Whether clients retry arrays that were not complete, and take the files of the retries.
+    package var hasRetries = false
     /// Whether there are schedules and start times; `FaultKind.skew` then also makes clocks jump.
     package var hasTimedWork = false
     /// How likely it is that nodes have GPUs and licences that tasks ask for, 0…1.

@@ -36,6 +36,7 @@ extension World {
         case .cancel(let number): cancel(number)
         case .insist(let number): insistOnCancel(of: number)
         case .cancelLabel(let label): cancel(label: label)
+        case .retryArray(let number): retryArray(number)
         case .meddle(let number): meddle(number)
         case .lookAtFiles(let number): lookAtFiles(of: number)
         case .recoverLock: recoverLock()

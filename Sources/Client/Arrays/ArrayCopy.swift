@@ -5,11 +5,16 @@ import Model
 import Synchronization
 
 /// `client cp` from a whole array: the files of all chunks that have ended.
+///
+/// A retry also gives those of the members that were complete before it.
 struct ArrayCopy: Sendable {
     let api: BlobAPI
     let array: TaskView
     /// What to take of each chunk; empty for all.
     let path: String
+
+    /// After how many chunks of a retry the progress bar moves.
+    private static let batchCount = 60
 
     private var request: FileSelection.Request { path.isEmpty ? .all(patterns: []) : .path(path) }
 
@@ -19,16 +24,21 @@ struct ArrayCopy: Sendable {
         download.interruption.begin()
         let bar = LiveLine()
         let done = ChunkCounter()
-        bar.start { [total = array.array?.chunks ?? 0] in done.text(of: total, columns: $0) }
+        let retry = try await retryChunks()
+        download.replacements = try retry?.replacements() ?? [:]
+        let total = retry?.chunks.count ?? array.array?.chunks ?? 0
+        bar.start { done.text(of: total, columns: $0) }
         defer { bar.finish() }
+        var notices = FileNotices()
         do {
             defer { download.finish() }
-            try await forEachBatch { chunks in
+            try await forEachBatch(of: retry) { chunks in
+                notices.show(chunks)
                 try await download.merge(chunks)
                 done.add(chunks.count)
             }
         }
-        guard download.failureCount == 0 else { throw ExitCode(1) }
+        guard download.failureCount == 0, retry?.isIncomplete != true else { throw ExitCode(1) }
         guard download.chunkCount > 0 else { throw TaskTree.absence(of: path, in: array) }
         guard !array.isTerminal else { return }
         Output.error("client: the array has not ended; copied the files of the chunks that have")
@@ -37,11 +47,22 @@ struct ArrayCopy: Sendable {
     /// The tree of the only chunk that has files at the path.
     func onlyTree() async throws -> BlobDigest {
         var found: BlobDigest?
-        try await forEachBatch { chunks in
+        let retry = try await retryChunks()
+        if retry?.isIncomplete == true { throw ExitCode(1) }
+        let replacements = try retry?.replacements() ?? [:]
+        try await forEachBatch(of: retry) { chunks in
             for files in chunks.compactMap(\.outputs?.files) {
                 let download = TreeDownload(api: api, tree: try files.tree().digest, task: array)
-                let count = try await download.read {
-                    try FileSelection(request, in: $0, from: $1).fileCount
+                let count = try await download.read { manifest, source in
+                    let selection = try FileSelection(request, in: manifest, from: source)
+                    guard selection.fileCount == 1, let file = selection.lastFile else {
+                        return selection.fileCount
+                    }
+                    let later = replacements[manifest.tree.digest] ?? []
+                    let replaced = try manifest.files(replacedBy: later) {
+                        BlobDownloader(api, tree: $0)
+                    }
+                    return replaced.contains(file.path) ? 0 : 1
                 }
                 guard count > 0 else { continue }
                 guard found == nil else {
@@ -56,7 +77,25 @@ struct ArrayCopy: Sendable {
         return found
     }
 
-    private func forEachBatch(_ handle: ([ChunkView]) async throws -> Void) async throws {
+    /// All chunks of a retry and of the arrays before it; `nil` for any other array.
+    private func retryChunks() async throws -> RetryChunks? {
+        guard array.array?.retryOf != nil else { return nil }
+        var retry = try await RetryChunks(before: array, api.connection)
+        var own: [ChunkView] = []
+        try await forEachBatch(of: nil) { own += $0 }
+        retry.add(own.sorted { $0.number < $1.number })
+        return retry
+    }
+
+    private func forEachBatch(
+        of retry: RetryChunks?, _ handle: ([ChunkView]) async throws -> Void
+    ) async throws {
+        if let chunks = retry?.chunks {
+            for start in stride(from: 0, to: chunks.count, by: Self.batchCount) {
+                try await handle(Array(chunks[start...].prefix(Self.batchCount)))
+            }
+            return
+        }
         if array.spec?.files == nil, let problem = TaskTree.problem(of: array) {
             throw ClientFailure("task \(array.id) \(problem)")
         }

@@ -16,6 +16,8 @@ final class ArrayDownload: @unchecked Sendable {
     private(set) var failureCount = 0
     /// The `--download` patterns that have matched nothing so far.
     private(set) var unmatched: [String] = []
+    /// The `RetryChunks.replacements` of a retry.
+    var replacements: [BlobDigest: [BlobDigest]] = [:]
 
     private var api: BlobAPI
     private let request: FileSelection.Request
@@ -26,6 +28,7 @@ final class ArrayDownload: @unchecked Sendable {
     private let local: LocalMerge
     private let unchangedSince: Int64?
     private var conflictCount = 0
+    private var retried = PathTally()
     /// Held while files are written.
     private let writing = Mutex(())
 
@@ -82,6 +85,10 @@ final class ArrayDownload: @unchecked Sendable {
     /// Reports what had no message of its own.
     func finish() {
         writing.withLock { _ in local.report() }
+        if let files = retried.text {
+            Output.error(
+                "client: took the retry's version, and not its failed chunk's, of \(files)")
+        }
         if conflictCount > Self.messagesMax {
             Output.error(
                 "client: saved \(conflictCount - Self.messagesMax) more files as NAME.task-INDEX; "
@@ -133,6 +140,7 @@ final class ArrayDownload: @unchecked Sendable {
         guard selection.entryCount > 0 else { return }
         var options = local.options(for: selection, into: destination)
         options.author += " \(chunk.indices)"
+        options.isExcluded = try excluding(retriedFilesOf: manifest, and: options.isExcluded)
         // The first chunk creates the copy, which later ones must not take for a folder to copy into.
         if isRenaming, chunkCount > 0 { options.takesContent = true }
         options.unchangedSinceNanoseconds = unchangedSince
@@ -156,6 +164,19 @@ final class ArrayDownload: @unchecked Sendable {
             meetsLocalFile = lstat(path.map { CChar(truncatingIfNeeded: $0) }, &status) == 0
         }
         return meetsLocalFile ? cache : nil
+    }
+
+    /// Also leaves out the files of a failed chunk that a retry of its members wrote again.
+    private func excluding(
+        retriedFilesOf manifest: TreeManifest, and isExcluded: @escaping (TreePath) -> Bool
+    ) throws -> (TreePath) -> Bool {
+        let later = replacements[manifest.tree.digest] ?? []
+        let replaced = try manifest.files(replacedBy: later) { BlobDownloader(api, tree: $0) }
+        return { path in
+            if isExcluded(path) { return true }
+            if replaced.contains(path) { self.retried.add(path) }
+            return replaced.contains(path)
+        }
     }
 
     private func report(_ conflict: MergeConflict, _ chunk: ChunkView) {
@@ -188,7 +209,7 @@ final class ArrayDownload: @unchecked Sendable {
 
 extension ChunkView {
     /// Its members in words, such as `member 7` or `members 1-100`.
-    fileprivate var members: String {
+    var members: String {
         (indices.allSatisfy(\.isNumber) ? "member " : "members ") + indices
     }
 }

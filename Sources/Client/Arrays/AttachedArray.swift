@@ -15,7 +15,10 @@ final class AttachedArray {
     private var feed: ChunkFeed
     /// The size of the files that stay on the nodes.
     private var keptSizeBytes: UInt64 = 0
+    /// How many chunks could not store files that were to stay on the nodes.
+    private var unstoredCount = 0
     private var failureCount = 0
+    private var notices = FileNotices()
 
     /// How many failed members get a message of their own.
     private static let failuresShownMax = 10
@@ -70,7 +73,7 @@ final class AttachedArray {
             let time = ended.runTime(at: .now).map { " in \(DurationText.precise($0))" } ?? ""
             Output.error("client: \(ArrayText.counts(progress))\(time)")
         }
-        throw ExitCode(code == 0 && download?.failureCount ?? 0 > 0 ? 125 : code)
+        throw ExitCode(code == 0 && download?.failureCount ?? unstoredCount > 0 ? 125 : code)
     }
 
     /// A member's entry as one line of safe text.
@@ -100,7 +103,14 @@ final class AttachedArray {
     }
 
     private func takeFiles(of chunks: [ChunkView]) async throws {
+        notices.show(chunks)
         if let download { return try await download.merge(chunks) }
+        for chunk in chunks {
+            guard let error = chunk.outputs?.error else { continue }
+            unstoredCount += 1
+            guard unstoredCount <= Self.failuresShownMax else { continue }
+            Output.error("client: the files of \(chunk.members) were not stored: \(error)")
+        }
         for files in chunks.compactMap(\.outputs?.files) { keptSizeBytes += files.sizeBytes }
     }
 

@@ -72,12 +72,29 @@ struct TaskWaiter {
     private mutating func note(_ task: TaskView, hasWaited: Bool) {
         // A request that waits also waits, within limits, for the copy of the outputs.
         let isCopying = task.unconfirmed && task.outputs != nil && !hasWaited
-        if task.isTerminal, !isCopying { close(task.id, .success(task)) }
+        // Only an array's last result tells whether all its files were stored.
+        let lacksResults = task.unconfirmed && task.array != nil && task.spec?.files != nil
+        if task.isTerminal, !isCopying, !lacksResults { close(task.id, .success(task)) }
     }
 
     private mutating func close(_ id: String, _ end: Result<TaskView, ServerError>) {
         open.removeAll { $0.id == id }
         ends[id] = end
+    }
+
+    /// The exit code that `client run` would have for a task's end; says what can't be seen from it.
+    ///
+    /// `name` is the task's ID, if there are several.
+    static func code(of task: TaskView, name: String?) -> Int32 {
+        FileNotices.show(task.outputs, of: name)
+        let code = Attachment.code(of: task, name: name)
+        guard let error = task.outputs?.error else { return code }
+        let subject = name.map { "task \($0)" } ?? (task.array == nil ? "the task" : "the array")
+        let source = task.array == nil ? task.id : "\(task.id)_INDEX"
+        Output.error(
+            "client: files of \(subject) were not stored: \(error); the node keeps them for a "
+                + "while; to rescue some, run: client cp \(source):PATH .")
+        return code == 0 ? 125 : code
     }
 
     /// How long the first task may be waited for: all others are looked at twice while they are kept.

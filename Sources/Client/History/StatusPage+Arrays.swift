@@ -17,6 +17,7 @@ extension StatusPage {
         return [
             ("Members", "\(array.members): \(ArrayText.counts(array))"),
             ("Failed", array.failedIndices), ("Stopped", array.stopReason), ("Limits", limits),
+            ("Retry of", array.retryOf.map { retryText($0, omitting: array.omittedMembers) }),
             ("Retry with", canRetry ? command("retry", shortID) : nil),
         ]
     }
@@ -36,6 +37,12 @@ extension StatusPage {
         }
         let rest = all.count > shown.count ? ["\(all.count - shown.count) more; see -o wide"] : []
         return (lines + rest).map { ("After", $0) }
+    }
+
+    private func retryText(_ arrays: [String], omitting count: Int?) -> String {
+        arrays.map(CompactTaskTable.shortID).joined(separator: ", ")
+            + "; its files include those of the members that were complete there"
+            + (count.map { ", and it leaves out \($0) of the others" } ?? "")
     }
 
     private var limits: String? {

@@ -204,7 +204,7 @@ struct StatusPage {
             ("Download", files.download?.map(RunLine.quoted).joined(separator: " ")),
             ("Outputs", outputsText),
             ("Copy with", canCopy ? command("cp", "\(shortID):", "results/") : nil),
-        ]
+        ] + (outputs?.notices ?? []).map { ("Notice", $0) }
     }
 
     private var outputsText: String? {

@@ -33,6 +33,7 @@ struct AttachedRun {
         terminal?.restore()
         interrupts.stop()
         typing?.end()
+        FileNotices.show(ending.task?.outputs)
         var fileCode: Int32?
         if let ended = ending.task { fileCode = await submission.fileReturn.run(for: ended) }
         if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }

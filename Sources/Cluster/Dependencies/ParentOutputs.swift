@@ -6,7 +6,7 @@ struct ParentOutputs {
     enum Failure: Error {
         /// This node does not know a parent's result at the moment.
         case unknown(String)
-        /// A parent could not store its outputs, so no node will ever have them.
+        /// A parent's outputs were not stored or are not kept, so no node will ever have them.
         case unstored(String)
     }
 
@@ -24,22 +24,19 @@ struct ParentOutputs {
             else {
                 throw .unknown("the results of task \(dependency.parent) are not on its node")
             }
-            let results =
-                parent.spec.array == nil
-                ? [AttemptOutputs.split(outcome.reason).outputs]
-                : ParentOutputs.outputs(ofArray: parent.id, table)
-            var trees: [BlobDigest] = []
-            for outputs in results {
-                if let failure = outputs.failure {
-                    throw .unstored(
-                        "task \(dependency.parent) could not store the files that this task "
-                            + "needs (\(failure)); run both tasks again")
+            var imported = ImportedFiles(parent: parent.id, parts: [], path: path)
+            if let array = parent.spec.array {
+                var chunks: [ChunkFiles] = []
+                for earlier in parent.spec.retried {
+                    chunks += try files(of: earlier, table, for: &imported)
                 }
-                guard let files = outputs.files else { continue }
-                trees.append(files.digest)
-                unpackTime += files.unpackTime
+                chunks += try files(of: parent.id, array, table, for: &imported).chunks
+                imported.parts = ChunkFiles.parts(of: chunks)
+                imported.omittedMemberCount = parent.spec.omittedMemberCount
+            } else if let tree = try take(AttemptOutputs.split(outcome.reason).outputs, parent.id) {
+                imported.parts = [OutputPart(tree: tree)]
             }
-            imports.append(ImportedFiles(parent: dependency.parent, trees: trees, path: path))
+            imports.append(imported)
         }
     }
 
@@ -48,42 +45,68 @@ struct ParentOutputs {
     /// An array's close may arrive before its summary and its pages.
     static func areKnown(of parent: TaskRecord, _ table: TableReplica) -> Bool {
         guard let array = parent.spec.array else { return true }
-        let pagedCount = table.resultPages(of: parent.id).reduce(0) { $0 + $1.page.count }
-        return pagedCount + unpagedRows(of: parent.id, table).count >= array.chunkCount
+        return ChunkResults(of: parent.id, table).count >= array.chunkCount
     }
 
-    /// What the chunks of an array have left, in order.
-    private static func outputs(ofArray parent: TaskID, _ table: TableReplica) -> [AttemptOutputs] {
-        var chunks = unpagedRows(of: parent, table).map {
-            (number: $0.number, outputs: AttemptOutputs.split($0.outcome.reason).outputs)
+    /// The files of an array that the parent is a retry of, with those of all its complete members.
+    private mutating func files(
+        of earlier: RetriedArray, _ table: TableReplica, for imported: inout ImportedFiles
+    ) throws(Failure) -> [ChunkFiles] {
+        if let array = table.record(earlier.id)?.spec.array {
+            let found = try files(of: earlier.id, array, table, for: &imported)
+            if found.completeCount >= earlier.completeCount { return found.chunks }
         }
-        for (number, page) in table.resultPages(of: parent) {
-            for (position, result) in page.entries {
-                let outputs = result.outputs
-                guard outputs.files != nil || outputs.failure != nil else { continue }
-                chunks.append((number * ResultPage.chunkCount + position, outputs))
-            }
+        guard table.isCollected(array: earlier.id) else {
+            throw .unknown("the results of task \(earlier.id) are not on its node")
         }
-        return chunks.sorted { $0.number < $1.number }.map(\.outputs)
+        throw .unstored(
+            "task \(imported.parent) is a retry of task \(earlier.id), which was removed from the "
+                + "history with the files of its members; run the whole array again")
     }
 
-    /// The closed chunks whose result is only in their rows.
-    private static func unpagedRows(
-        of array: TaskID, _ table: TableReplica
-    ) -> [(number: Int, outcome: TaskOutcome)] {
-        table.chunkRows(of: array).compactMap { row in
-            guard let number = row.spec.chunk?.number, let outcome = row.outcome,
-                !table.isPaged(ChunkID(array: array, number: number))
-            else { return nil }
-            return (number, outcome)
+    /// The files of the chunks that have a complete member, in order.
+    private mutating func files(
+        of id: TaskID, _ array: ArraySpec, _ table: TableReplica, for imported: inout ImportedFiles
+    ) throws(Failure) -> (chunks: [ChunkFiles], completeCount: Int) {
+        var completeCount = 0
+        var found: [(outputs: AttemptOutputs, indices: MemberIndices, failed: MemberIndices)] = []
+        ChunkResults(of: id, table).forEach(below: array.chunkCount) { chunk in
+            let indices = array.indices(ofChunks: chunk.number...chunk.number)
+            let failed = chunk.incompleteMembers(among: indices)
+            completeCount += indices.count - failed.count
+            let hasFiles = chunk.outputs.files != nil || chunk.outputs.failure != nil
+            if hasFiles, failed != indices { found.append((chunk.outputs, indices, failed)) }
         }
+        var chunks: [ChunkFiles] = []
+        for (outputs, indices, failed) in found {
+            guard let tree = try take(outputs, id) else { continue }
+            imported.overwritten = imported.overwritten ?? outputs.overwritten
+            chunks.append(ChunkFiles(tree: tree, indices: indices, failed: failed))
+        }
+        return (chunks, completeCount)
+    }
+
+    /// Counts the tree that a task or one of its chunks has left, and returns it.
+    private mutating func take(_ outputs: AttemptOutputs, _ task: TaskID) throws(Failure)
+        -> BlobDigest?
+    {
+        if let failure = outputs.failure {
+            throw .unstored(
+                "task \(task) could not store the files that this task needs (\(failure)); run "
+                    + "both tasks again")
+        }
+        unpackTime += outputs.files?.unpackTime ?? .zero
+        return outputs.files?.digest
     }
 }
 
-extension TableReplica {
-    /// Whether a result page on this node has a chunk's result.
-    func isPaged(_ chunk: ChunkID) -> Bool {
-        let (page, position) = chunk.number.quotientAndRemainder(dividingBy: ResultPage.chunkCount)
-        return resultPage(page, of: chunk.array)?.contains(position) == true
+extension ChunkResults.Chunk {
+    /// The members that a retry runs again.
+    fileprivate func incompleteMembers(among indices: MemberIndices) -> MemberIndices {
+        guard kind != .complete else { return MemberIndices() }
+        guard kind == .failed, let failed = outputs.failedMembers, failed.count > 0 else {
+            return indices
+        }
+        return MemberIndices(rising: indices.indices.filter(failed.contains).map { indices[$0] })
     }
 }

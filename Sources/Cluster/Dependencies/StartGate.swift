@@ -38,6 +38,7 @@ struct StartGate: Sendable {
     /// Whether this node has `FeatureLevel.arrays`.
     private let isEnabled: Bool
     private var graph: DependencyGraph
+    private var retries = RetryPins()
     private var closes = CloseQueue()
     private(set) var holds = CancelHolds()
     private(set) var delays = DelayedStarts()
@@ -68,8 +69,13 @@ struct StartGate: Sendable {
     ) -> [Action] {
         guard isEnabled else { return [] }
         let record = table.record(task)
-        return delays.update(task, record)
-            + apply(graph.update(task, record, table), table, ring, at: now)
+        var changes = graph.update(task, record, table)
+        for retry in [task] + changes.uploadSources {
+            changes.uploadSources += retries.update(
+                retry, retry == task ? record : table.record(retry),
+                areOutputsNeeded: graph.areOutputsNeeded(of: retry))
+        }
+        return delays.update(task, record) + apply(changes, table, ring, at: now)
     }
 
     /// Most clocks have passed this time.
@@ -164,7 +170,7 @@ struct StartGate: Sendable {
         at now: Instant
     ) -> [Action] {
         var actions: [Action] = changes.uploadSources.map {
-            .trees(.pinOutputs(of: $0, graph.areOutputsNeeded(of: $0)))
+            .trees(.pinOutputs(of: $0, graph.areOutputsNeeded(of: $0) || retries.contains($0)))
         }
         for task in changes.decided {
             if let cause = graph.cause(of: task) {

@@ -25,6 +25,19 @@ extension TaskSpec {
         }
         return spec
     }
+
+    /// Refuses to take files from a retry while a member would give the task only the retry's own.
+    func checkRetriedParents(_ table: TableReplica, _ features: FeatureGate) throws(Refusal) {
+        guard !features.isOpen(.release3) else { return }
+        for dependency in dependencies where dependency.upload != nil {
+            guard table.record(dependency.parent)?.spec.retried.isEmpty == false else { continue }
+            throw Refusal(
+                .conflict,
+                "can't upload from task \(dependency.parent) while some nodes are older than "
+                    + "0.3.0: it is a retry, and they would leave out the files of the earlier "
+                    + "members; upgrade them, or fetch the files with `client cp` and send them")
+        }
+    }
 }
 
 extension Dependency {

@@ -1,8 +1,11 @@
 import Model
 
 /// Which tasks without a close depend on each parent, and which parents are kept only for them.
+///
+/// A retry needs the arrays that it continues for as long as it is in the table itself.
 struct DependentIndex: Sendable {
     private var dependents: [TaskID: Set<TaskID>] = [:]
+    private var retries: [TaskID: Set<TaskID>] = [:]
     /// Parents that are due for collection; they have no timer meanwhile.
     private var held: Set<TaskID> = []
 
@@ -19,13 +22,30 @@ struct DependentIndex: Sendable {
             guard dependents[parent]?.remove(task) != nil, dependents[parent]?.isEmpty == true
             else { return false }
             dependents[parent] = nil
-            return held.remove(parent) != nil
+            return release(parent)
+        }
+    }
+
+    /// Adds a retry.
+    mutating func insert(_ retry: TaskID, continuing arrays: [RetriedArray]) {
+        for array in arrays { retries[array.id, default: []].insert(retry) }
+    }
+
+    /// Forgets a retry that is gone.
+    ///
+    /// - Returns: The arrays that were held, and that no other task needs.
+    mutating func remove(_ retry: TaskID, continuing arrays: [RetriedArray]) -> [TaskID] {
+        arrays.map(\.id).filter { array in
+            guard retries[array]?.remove(retry) != nil, retries[array]?.isEmpty == true
+            else { return false }
+            retries[array] = nil
+            return release(array)
         }
     }
 
     /// Holds a parent that is due if a task needs it; returns whether one does.
     mutating func hold(_ parent: TaskID) -> Bool {
-        guard isNeeded(parent) else { return false }
+        guard isNeeded(parent) || retries[parent] != nil else { return false }
         held.insert(parent)
         return true
     }
@@ -34,4 +54,8 @@ struct DependentIndex: Sendable {
 
     /// The open tasks that depend on a parent, in rising order.
     func tasks(dependingOn parent: TaskID) -> [TaskID] { dependents[parent]?.sorted() ?? [] }
+
+    private mutating func release(_ parent: TaskID) -> Bool {
+        !isNeeded(parent) && retries[parent] == nil && held.remove(parent) != nil
+    }
 }

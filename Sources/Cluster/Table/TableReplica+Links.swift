@@ -18,6 +18,7 @@ extension TableReplica {
         if submission.content.spec.array != nil {
             // So the array goes too when only the births of its parts are said to be collected.
             birthIndex.set(record.id, for: PartNames(array: record.id).collectionMark.dot)
+            dependents.insert(record.id, continuing: submission.content.spec.retried)
         }
         schedules.update(record)
         // A chunk has its array's dependencies, and the array ends after it.
@@ -45,6 +46,9 @@ extension TableReplica {
         if spec.array != nil { birthIndex.remove(PartNames(array: id).collectionMark.dot) }
         schedules.remove(id, spec)
         releaseParents(of: id, spec.dependencies, at: now)
+        for array in dependents.remove(id, continuing: spec.retried) {
+            closed.postpone(array, until: now)
+        }
         guard let owner = spec.owningArray else { return }
         parts.remove(spec)
         if let array = tasks[owner] { closed.charge(parts.kept(by: owner), to: array) }

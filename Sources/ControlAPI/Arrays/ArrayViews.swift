@@ -10,11 +10,17 @@ package struct ArrayProgressView: Codable, Hashable, Sendable {
     package var failedIndices: String?
     /// Why no more chunks start, if the array was stopped before its last one.
     package var stopReason: String?
+    /// The arrays whose complete members give their files to this retry, oldest first.
+    package var retryOf: [String]?
+    /// How many members of the first of those are neither complete nor in this retry, if any.
+    package var omittedMembers: Int?
 
     enum CodingKeys: String, CodingKey {
         case members, chunks, counts
         case failedIndices = "failed_indices"
         case stopReason = "stop_reason"
+        case retryOf = "retry_of"
+        case omittedMembers = "omitted_members"
     }
 
     /// Makes a view.

@@ -32,15 +32,19 @@ package struct OutputsView: Codable, Hashable, Sendable {
     package var error: String?
     /// Whether no reachable node has the files; only where one task is looked at.
     package var lost: Bool?
+    /// Which files were overwritten within a chunk, or met others of their name among the inputs.
+    package var notices: [String]?
 
     /// Makes a view.
     package init(
-        files: TreeView? = nil, log: TreeView? = nil, error: String? = nil, lost: Bool? = nil
+        files: TreeView? = nil, log: TreeView? = nil, error: String? = nil, lost: Bool? = nil,
+        notices: [String]? = nil
     ) {
         self.files = files
         self.log = log
         self.error = error
         self.lost = lost
+        self.notices = notices
     }
 }
 

@@ -129,6 +129,10 @@ extension APIServer {
             view.outputs?.lost = await isLost(files.digest)
         }
         guard task.array != nil else { return view }
+        if task.spec.files != nil {
+            let results = try await driver.read { $0.chunkResults(of: task.id) }
+            view.outputs = OutputsView(ofArray: task, results)
+        }
         return view.naming(
             failures: try await driver.read { $0.members(of: task.id, in: [.failed, .lost]) })
     }

@@ -18,6 +18,9 @@ struct TaskRetry: Sendable {
         spec = task.spec
         // The retry of a schedule's run is an ordinary task.
         spec.scheduleRole = nil
+        if let schedule = task.spec.owningSchedule {
+            notices.append("the retry is an ordinary task, and no run of schedule \(schedule)")
+        }
         if let member {
             guard incomplete.position(of: member) != nil else {
                 throw Refusal(
@@ -30,8 +33,14 @@ struct TaskRetry: Sendable {
             try Self.checkEnd(of: task, incomplete: incomplete)
             spec.array?.indices = incomplete
         }
+        try continueOutputs(of: task)
+        if let time = spec.notBefore {
+            notices.append(
+                task.hasRun
+                    ? "dropped the start time \(time), which has passed"
+                    : "kept the start time \(time)")
+        }
         if task.hasRun { spec.notBefore = nil }
-        if let time = spec.notBefore { notices.append("kept the start time \(time)") }
         spec.dependencies = try Self.remainingDependencies(of: task)
         let dropped = task.spec.dependencies.count - spec.dependencies.count
         if dropped > 0 {
@@ -46,6 +55,30 @@ struct TaskRetry: Sendable {
     var trees: [(tree: BlobDigest, name: String)] {
         [(spec.files?.inputs, "input files"), (spec.array?.entries, "entries")]
             .compactMap { tree, name in tree.map { ($0.digest, name) } }
+    }
+
+    /// Makes the files of an array's complete members a part of the retry's outputs.
+    private mutating func continueOutputs(of task: TaskStatus) throws(Refusal) {
+        guard let array = task.spec.array, spec.files != nil else { return }
+        guard task.isFinal else {
+            return notices.append(
+                "array \(task.id) has not ended, so the retry's files will not include those of "
+                    + "its other members")
+        }
+        if let count = task.array?.counts[.complete], count > 0 {
+            spec.retried.append(
+                RetriedArray(id: task.id, memberCount: array.indices.count, completeCount: count))
+        }
+        guard spec.retried.count <= RetriedArray.countMax else {
+            throw Refusal(
+                .conflict,
+                "the files of task \(task.id) are spread over \(RetriedArray.countMax) retries "
+                    + "already; fetch them with `client cp`, and submit the rest with --array")
+        }
+        guard spec.omittedMemberCount > 0 else { return }
+        notices.append(
+            "the retry leaves out \(spec.omittedMemberCount) of the members that are not complete, "
+                + "and will lack their files; to run all of them, retry the whole array")
     }
 
     private static func checkEnd(of task: TaskStatus, incomplete: MemberIndices) throws(Refusal) {
@@ -97,7 +130,7 @@ struct TaskRetry: Sendable {
     /// Whether a stored spec is this retry from an earlier request, when other dependencies were open.
     func isRepeated(by stored: TaskSpec) -> Bool {
         var stored = stored
-        stored.dependencies = spec.dependencies
+        (stored.dependencies, stored.retried) = (spec.dependencies, spec.retried)
         (stored.submitter, stored.account) = (spec.submitter, spec.account)
         return stored == spec
     }

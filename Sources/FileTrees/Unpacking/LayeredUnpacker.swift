@@ -1,10 +1,17 @@
 import Model
 
-/// Unpacks several trees over each other, into a folder that nobody else uses yet.
+/// Unpacks several trees into one folder that nobody else uses yet.
 ///
-/// Folders are merged, and any other entry replaces what has its name. As with `TreeUnpacker`, no link is
+/// Folders are merged, and the first tree to bring a name keeps it. As with `TreeUnpacker`, no link is
 /// followed, so a link of one tree cannot lead a later tree out of the folder.
-package struct LayeredUnpacker {
+package final class LayeredUnpacker {
+    /// The paths that entries have got because their own were taken.
+    package private(set) var renamed = PathTally()
+    /// The entries that were left out because their paths were taken.
+    package private(set) var displaced = PathTally()
+    /// The entries that were left out because `add` was told so.
+    package private(set) var excluded = PathTally()
+
     private let folder: String
     private let options: UnpackOptions
 
@@ -19,13 +26,17 @@ package struct LayeredUnpacker {
     /// - Parameters:
     ///   - manifest: The tree.
     ///   - path: The part to take, which keeps its place.
+    ///   - exclusions: Files and links to leave out.
+    ///   - suffix: Is added to the name of an entry that differs from the one in its place. Without
+    ///     a suffix, such an entry is left out.
     ///   - source: Has the tree's blobs.
     ///   - admit: Is told the part's size before anything is written, and may refuse it.
     /// - Returns: Whether the tree has anything there; if not, nothing was written.
     /// - Throws: `FileTreeError`, or the error of `source` or `admit`; some entries may be in place.
     @discardableResult
     package func add(
-        _ manifest: TreeManifest, below path: TreePath = .root, from source: some BlobSource,
+        _ manifest: TreeManifest, below path: TreePath = .root,
+        except exclusions: Set<TreePath> = [], suffix: String?, from source: some BlobSource,
         admit: (TreeProgress) throws -> Void = { _ in }
     ) throws -> Bool {
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
@@ -34,9 +45,15 @@ package struct LayeredUnpacker {
         guard size.entryCount > 0 else { return false }
         try admit(size)
         var reader = TreeReader(manifest, source: source)
-        let writer = try FreshWriter(folder: folder, replacingFor: options.owner)
+        let writer = try LayerWriter(folder: folder, owner: options.owner, suffix: suffix) {
+            [self] clash in
+            if suffix == nil { displaced.add(clash) } else { renamed.add(clash) }
+        }
         try reader.read { entry in
-            path.contains(entry.path) || entry.path.contains(path)
+            guard path.contains(entry.path) || entry.path.contains(path) else { return false }
+            guard exclusions.contains(entry.path) else { return true }
+            excluded.add(entry.path)
+            return false
         } body: { piece in
             try meter.add(piece)
             try writer.write(piece)

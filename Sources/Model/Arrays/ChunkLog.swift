@@ -50,6 +50,11 @@ package struct ChunkLog: Sendable {
     package private(set) var ends: [End?]
     /// The latest member that has started, unless its end was read.
     package private(set) var running: Int?
+    /// The paths in `/work` of files that one member wrote and a later one overwrote.
+    package private(set) var overwritten: [[UInt8]] = []
+
+    /// How many such paths `magpie-chunk` names.
+    private static let overwrittenMax = 64
 
     private var lines = ChunkLogLines()
     /// How much of each member's output was reported, as read or as missing.
@@ -78,7 +83,7 @@ package struct ChunkLog: Sendable {
             }
             for line in lines.read(entry.bytes) {
                 for record in ChunkLogRecord.all(in: line, endOffset: entry.endOffset)
-                where record.position < ends.count && ends[record.position] == nil {
+                where record.position < ends.count {
                     apply(record, &events)
                 }
             }
@@ -92,6 +97,9 @@ package struct ChunkLog: Sendable {
     private mutating func apply(_ record: ChunkLogRecord, _ events: inout [Event]) {
         let position = record.position
         switch record.content {
+        case .overwritten(let path):
+            if overwritten.count < Self.overwrittenMax { overwritten.append(path) }
+        case _ where ends[position] != nil: break
         case .start(let time):
             firstExpected = firstExpected ?? position
             running = position

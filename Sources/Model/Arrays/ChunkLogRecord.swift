@@ -3,6 +3,7 @@
 /// - `sPOSITION,TIME;` is a start.
 /// - `ePOSITION,TIME,DURATION,CODE,CAUSE,OUTPUT_SIZE;` is an end; its time is that of the start.
 /// - `oPOSITION,TIME,STREAM,OFFSET;` is followed by output up to the end of the line.
+/// - `wPOSITION,TIME,BYTE,…;` spells the path of an earlier member's file that was overwritten.
 ///
 /// A time counts milliseconds from that of the record before it in the line, or from 1970.
 struct ChunkLogRecord {
@@ -10,6 +11,7 @@ struct ChunkLogRecord {
         case start(WallTime)
         case output(LogEntry, offset: UInt64)
         case end(ChunkLog.End)
+        case overwritten(path: [UInt8])
     }
 
     let position: Int
@@ -40,6 +42,8 @@ struct ChunkLogRecord {
                     stream: stream, time: time, bytes: Array(rest), endOffset: endOffset)
                 content = .output(entry, offset: UInt64(numbers[3]))
                 rest = []
+            case (UInt8(ascii: "w"), 3...):
+                content = .overwritten(path: numbers.dropFirst(2).map { UInt8(clamping: $0) })
             default: continue
             }
             records.append(ChunkLogRecord(position: Int(numbers[0]), content: content))

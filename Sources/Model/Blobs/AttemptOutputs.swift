@@ -13,6 +13,12 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var failedMembers: MemberBitmap?
     /// Whether there may be output that `log` lacks, because it could not be stored.
     package var isLogUnstored = false
+    /// Whether these come from the attempt's row, because a cancel closed the task without them.
+    package var isFromRow = false
+    /// Names the output files that one member of a chunk wrote and a later one overwrote, for people.
+    package var overwritten: String?
+    /// Says which inputs were renamed, replaced or missing when parents' outputs were unpacked.
+    package var inputNotice: String?
 
     /// How much of `failure` a reason carries.
     package static let failureSizeBytesMax = 160
@@ -27,6 +33,7 @@ package struct AttemptOutputs: Hashable, Sendable {
     /// Whether there is nothing to record.
     package var isEmpty: Bool {
         files == nil && log == nil && failure == nil && failedMembers == nil && !isLogUnstored
+            && !isFromRow && overwritten == nil && inputNotice == nil
     }
 
     /// The stored trees.
@@ -34,16 +41,25 @@ package struct AttemptOutputs: Hashable, Sendable {
 
     /// A reason that carries these outputs; its text is shortened to make room for them.
     ///
-    /// NUL bytes in the text are replaced, so text from a task cannot pose as outputs.
+    /// NUL bytes in the text are replaced, so text from a task cannot pose as outputs. The remarks
+    /// for people get the room that is left.
     package func attached(to text: String) -> String {
         var fields: [String] = []
         if let files { fields.append("f" + Self.field(files)) }
         if let log { fields.append("l" + Self.field(log)) }
         if isLogUnstored { fields.append("u") }
+        if isFromRow { fields.append("r") }
         if let failedMembers { fields.append("m" + failedMembers.text) }
         if let failure { fields.append("e" + Self.plain(failure, max: Self.failureSizeBytesMax)) }
         let suffix = fields.map { "\0" + $0 }.joined()
-        return Self.plain(text, max: TaskOutcome.reasonSizeBytesMax - suffix.utf8.count) + suffix
+        var reason =
+            Self.plain(text, max: TaskOutcome.reasonSizeBytesMax - suffix.utf8.count) + suffix
+        for case (let letter, let remark?) in [("o", overwritten), ("n", inputNotice)] {
+            let kept = Self.plain(
+                remark, max: TaskOutcome.reasonSizeBytesMax - reason.utf8.count - 2)
+            if !kept.isEmpty { reason += "\0" + letter + kept }
+        }
+        return reason
     }
 
     /// Takes a reason apart; fields of a newer version, and malformed ones, are skipped.
@@ -56,8 +72,11 @@ package struct AttemptOutputs: Hashable, Sendable {
             case UInt8(ascii: "f"): outputs.files = tree(content)
             case UInt8(ascii: "l"): outputs.log = tree(content)
             case UInt8(ascii: "u"): outputs.isLogUnstored = true
+            case UInt8(ascii: "r"): outputs.isFromRow = true
             case UInt8(ascii: "m"): outputs.failedMembers = MemberBitmap(text: content)
             case UInt8(ascii: "e"): outputs.failure = String(decoding: content, as: UTF8.self)
+            case UInt8(ascii: "o"): outputs.overwritten = String(decoding: content, as: UTF8.self)
+            case UInt8(ascii: "n"): outputs.inputNotice = String(decoding: content, as: UTF8.self)
             default: continue
             }
         }

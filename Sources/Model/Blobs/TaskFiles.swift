@@ -9,7 +9,7 @@ package struct TaskFiles: Hashable, Sendable {
     /// If the container has the command without it, the task runs as if it had no files. Otherwise
     /// this program runs in its place.
     package var fallbackProgram: String?
-    /// Outputs of other tasks that are unpacked over the inputs, in this order.
+    /// Outputs of other tasks that are unpacked with the inputs; a later one takes a name first.
     ///
     /// The node that runs the task finds them from its dependencies. They are never encoded.
     package var imports: [ImportedFiles] = []
@@ -33,17 +33,26 @@ package struct TaskFiles: Hashable, Sendable {
 package struct ImportedFiles: Hashable, Sendable {
     /// The parent.
     package var parent: TaskID
-    /// Its outputs; an array has one tree for each chunk that left files, in order of the chunks.
-    package var trees: [BlobDigest]
+    /// Its outputs; an array has one part for each chunk that left files, in order of the chunks.
+    ///
+    /// The chunks of the arrays that it is a retry of come first.
+    package var parts: [OutputPart]
     /// The file or folder to take, which keeps its path; empty for everything.
     package var path: String
+    /// The parent's `TaskSpec.omittedMemberCount`.
+    package var omittedMemberCount = 0
+    /// The first `AttemptOutputs.overwritten` of the parent's chunks.
+    package var overwritten: String?
 
     /// Describes an import.
-    package init(parent: TaskID, trees: [BlobDigest], path: String) {
+    package init(parent: TaskID, parts: [OutputPart], path: String) {
         self.parent = parent
-        self.trees = trees
+        self.parts = parts
         self.path = path
     }
+
+    /// The trees of all parts.
+    package var trees: [BlobDigest] { parts.map(\.tree) }
 }
 
 extension TaskFiles: WireCodable {

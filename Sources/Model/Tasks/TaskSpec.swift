@@ -42,6 +42,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var arrayRole: ArrayRole?
     /// The tasks that must end first.
     package var dependencies: [Dependency] = []
+    /// The arrays that this one is a retry of, oldest first; only those that have files to give.
+    package var retried: [RetriedArray] = []
     /// Who submitted it: a Unix user or an API token's name; `nil` if an older version took it in.
     package var submitter: String?
     /// The Unix user that it must run as, whatever its options say; the submitting node sets it.
@@ -86,6 +88,7 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(68, \.notBefore, .codable),
         .optional(70, \.scheduleRole, .codable),
         .optional(72, \.account, .codable),
+        .list(77, \.retried, of: .retriedArray, max: RetriedArray.countMax),
     ]
 
     /// The longest name of a submitter, in bytes.
@@ -219,6 +222,22 @@ extension FieldFormat<VolumeMount> {
                 source: try reader.string(max: TaskSpec.textSizeBytesMax),
                 target: try reader.string(max: TaskSpec.textSizeBytesMax),
                 isReadOnly: try reader.bool())
+        })
+}
+
+extension FieldFormat<RetriedArray> {
+    fileprivate static let retriedArray = Self(
+        write: { array, writer in
+            array.id.encode(into: &writer)
+            writer.varint(UInt64(clamping: array.memberCount))
+            writer.varint(UInt64(clamping: array.completeCount))
+        },
+        read: { (reader) throws(CodecError) in
+            let id = try TaskID(from: &reader)
+            let members = try reader.varint(max: UInt64(MemberIndices.countMax))
+            return RetriedArray(
+                id: id, memberCount: Int(members),
+                completeCount: Int(try reader.varint(max: members)))
         })
 }
 

@@ -29,7 +29,7 @@ struct ChunkStager: Sendable {
         let program = try usableProgram(for: plan)
         let file = MemberFile(
             chunk: chunk, stopSignal: paths.stopSignal(chosen: plan.spec.options.stopSignal),
-            grace: plan.spec.grace)
+            grace: plan.spec.grace, workFolder: plan.work == nil ? nil : TaskFiles.directory)
         try file.write(to: paths.memberFile) { try members(of: chunk, $0) }
         if chunk.hasSeveralMembers {
             try Files.write(Array("\(chunk.indices.count)".utf8), to: paths.memberCountMark)

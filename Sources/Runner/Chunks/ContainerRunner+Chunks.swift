@@ -1,3 +1,4 @@
+import FileTrees
 import Model
 
 /// Chunks of arrays: their members go into the container, and the members' results come out of its log.
@@ -27,7 +28,27 @@ extension ContainerRunner {
     ///
     /// - Returns: `nil` when all succeeded, or the container did not run several members.
     func failedMembers(_ paths: ContainerPaths) -> MemberBitmap? {
-        guard let count = paths.memberCount, Files.text(paths.exitFile) != "0" else { return nil }
+        guard Files.text(paths.exitFile) != "0", let log = endOfLog(paths) else { return nil }
+        let failed = log.ends.indices.filter { log.ends[$0]?.isSuccess != true }
+        return failed.isEmpty ? nil : MemberBitmap(failed)
+    }
+
+    /// Names the files among an ended chunk's outputs that its members overwrote; blocks.
+    func overwrittenFiles(among outputs: FileTree?, _ paths: ContainerPaths) -> String? {
+        guard let outputs, let log = endOfLog(paths), !log.overwritten.isEmpty else { return nil }
+        let overwritten = Set(log.overwritten)
+        var files = PathTally()
+        if let reader = try? images.blobs.reader(of: outputs.digest) {
+            try? TreeManifest(root: outputs.digest, from: reader).forEachEntry(from: reader) {
+                if overwritten.contains($0.path.bytes) { files.add($0.path) }
+            }
+        }
+        return files.text
+    }
+
+    /// What the end of its log says about a container that ran several members.
+    private func endOfLog(_ paths: ContainerPaths) -> ChunkLog? {
+        guard let count = paths.memberCount else { return nil }
         let reader = LogReader(directory: paths.log)
         var log = ChunkLog(memberCount: count)
         var cursor = reader.place(bytesBeforeEnd: Self.resultsSizeBytes)
@@ -37,8 +58,7 @@ extension ContainerRunner {
             guard !excerpt.isEnd, excerpt.next > cursor else { break }
             cursor = excerpt.next
         }
-        let failed = log.ends.indices.filter { log.ends[$0]?.isSuccess != true }
-        return failed.isEmpty ? nil : MemberBitmap(failed)
+        return log
     }
 
     /// This much of a log's end has every member's result, even if the chunk was killed.

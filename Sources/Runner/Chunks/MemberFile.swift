@@ -9,8 +9,9 @@ struct MemberFile {
     let chunk: ChunkSpec
     let stopSignal: Int32
     let grace: Duration
+    /// The folder in which to look for files that members overwrite, as the container sees it.
+    var workFolder: String?
 
-    private static let version: Int64 = 1
     private static let bufferSizeBytes = 256 << 10
 
     /// Writes the file, which every user of the container can read; holds few entries at a time.
@@ -20,6 +21,7 @@ struct MemberFile {
         defer { close(file) }
         guard fchmod(file, 0o444) == 0 else { throw Files.failure("set the mode of", path) }
         var buffer = Array(header.map { "\($0)\0" }.joined().utf8)
+        if let workFolder { buffer += "\(workFolder)\0".utf8 }
         try members { index, entry in
             buffer += "\(index)\0".utf8
             if let entry { buffer += entry + [0] }
@@ -33,8 +35,9 @@ struct MemberFile {
     private var header: [Int64] {
         // 0 stands for no timeout.
         let timeout = chunk.memberTimeout.map { max($0.nanoseconds / 1_000_000, 1) } ?? 0
+        let version: Int64 = workFolder == nil ? 1 : 2
         return [
-            Self.version, Int64(chunk.indices.count), chunk.entries == nil ? 0 : 1,
+            version, Int64(chunk.indices.count), chunk.entries == nil ? 0 : 1,
             Int64(stopSignal), timeout, max(grace.nanoseconds / 1_000_000, 0),
         ]
     }

@@ -43,6 +43,7 @@ extension ContainerRunner {
         if plan.work != nil {
             // Large inputs take their time, too.
             guard let staged = stageFiles(plan, paths) else { return }
+            if let notice = paths.work.inputNotice { notes.insert(notice, at: 0) }
             plan = staged
         }
         if let chunk = wanted.chunk {

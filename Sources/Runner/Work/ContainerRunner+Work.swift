@@ -19,6 +19,8 @@ extension ContainerRunner {
             var outputs = AttemptOutputs()
             if let files, Files.exists(paths.workPin), wasStarted(paths) {
                 outputs = workOutputs.store(id, files)
+                outputs.overwritten = overwrittenFiles(among: outputs.files, paths)
+                outputs.inputNotice = paths.work.inputNotice
             }
             outputs.log = log
             outputs.isLogUnstored = log == nil && LogReader(directory: paths.log).sizeBytes > 0
@@ -46,6 +48,8 @@ extension ContainerRunner {
             try limitLayer(plan.spec, paths)
             let quotaBytes = quota.isEnforced ? plan.spec.options.diskBytes : nil
             try workInputs.fill(paths.work, for: plan, id: paths.id, quotaBytes: quotaBytes)
+            // All chunks get the same inputs, and every node keeps each chunk's result in memory.
+            if plan.spec.chunk?.number ?? 0 > 0 { Files.remove(paths.work.inputNoticeFile) }
             // Links among the inputs decide where the mounts below /work end up.
             let plan = try checkedPlan(plan, paths)
             try paths.work.finish(plan)

@@ -100,7 +100,7 @@ final class WorkInputs: Sendable {
         }
     }
 
-    /// Unpacks the inputs, and then the imports over them; `admit` hears of each tree first.
+    /// Unpacks the inputs and the imports; `admit` hears of each tree first.
     private func unpack(
         _ files: TaskFiles, into folder: WorkFolder, options: UnpackOptions,
         admit: (TreeProgress) throws -> Void
@@ -112,26 +112,11 @@ final class WorkInputs: Sendable {
             return try TreeUnpacker.unpack(
                 inputs, from: ReadAhead(reader), into: folder.root, options: options)
         }
-        let layers = LayeredUnpacker(into: folder.root, options: options)
-        func add(_ tree: BlobDigest, below path: TreePath) throws -> Bool {
-            let reader = try blobs.reader(of: tree)
-            let manifest = try TreeManifest(root: tree, from: reader)
-            // For a small tree, a second thread costs more than it saves.
-            let isLarge = manifest.tree.sizeBytes > LargeJobLimit.smallSizeBytesMax
-            let source: any BlobSource = isLarge ? ReadAhead(reader) : reader
-            return try layers.add(manifest, below: path, from: source, admit: admit)
-        }
-        if let inputs = files.inputs { _ = try add(inputs.digest, below: .root) }
-        for imported in files.imports {
-            let path = try TreePath(imported.path)
-            let matchCount = try imported.trees.count { try add($0, below: path) }
-            guard matchCount > 0 || path.isRoot else {
-                throw Failure.task(
-                    "\(FileTreeError.quoted(imported.path)) is not among the outputs of task "
-                        + "\(imported.parent); check the path in --upload-from")
-            }
-        }
-        try layers.finish()
+        var merged = ImportUnpacker(into: folder, options: options, blobs: blobs)
+        // The first to bring a name keeps it.
+        for imported in files.imports.reversed() { try merged.add(imported, admit: admit) }
+        if let inputs = files.inputs { try merged.add(inputs: inputs.digest, admit: admit) }
+        try merged.finish()
     }
 
     /// Refuses before anything is written, so that other tasks never meet a full disk.

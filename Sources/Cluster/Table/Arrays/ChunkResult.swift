@@ -34,7 +34,7 @@ package struct ChunkResult: Hashable, Sendable {
     /// The result of a closed chunk; `nil` for an open one, and one that was stopped before it ran.
     init?(of chunk: TaskRecord) {
         guard let close = chunk.close else { return nil }
-        self.init(close.outcome)
+        self.init(chunk.outcomeWithOutputs ?? close.outcome)
         token = close.token
         if let attempt = chunk.latestAttempt {
             (token, node, count) = (attempt.token, attempt.node, attempt.count)

@@ -29,6 +29,51 @@ extension ArrayProgressView {
         self.init(
             members: spec.indices.count, chunks: spec.chunkCount,
             counts: Dictionary(uniqueKeysWithValues: counts), stopReason: array.stopReason)
+        guard !task.spec.retried.isEmpty else { return }
+        retryOf = task.spec.retried.map { "\($0.id)" }
+        if task.spec.omittedMemberCount > 0 { omittedMembers = task.spec.omittedMemberCount }
+    }
+}
+
+extension AttemptOutputs {
+    /// What users must know about the attempt's files.
+    var notices: [String] {
+        let overwrite = overwritten.map {
+            "members of one chunk wrote the same file, and only the last version is kept: \($0); "
+                + "give each member's files their own names, or use --chunk 1"
+        }
+        return [inputNotice, overwrite].compactMap { $0 }
+    }
+}
+
+extension OutputsView {
+    /// How many different notices an array shows.
+    private static let noticesMax = 5
+
+    /// The errors and notices of an array's chunks; `nil` when there are none.
+    ///
+    /// Until the array has ended, only the first page of results is read.
+    init?(ofArray task: TaskStatus, _ results: ChunkResults) {
+        guard let array = task.spec.array else { return nil }
+        var unstored: (first: Int, cause: String, count: Int)?
+        var notices: [String] = []
+        results.forEach(below: task.state.isTerminal ? .max : ResultPage.chunkCount) { chunk in
+            if let cause = chunk.outputs.failure {
+                unstored = unstored ?? (chunk.number, cause, 0)
+                unstored?.count += 1
+            }
+            for notice in chunk.outputs.notices
+            where notices.count < Self.noticesMax && !notices.contains(notice) {
+                notices.append(notice)
+            }
+        }
+        guard unstored != nil || !notices.isEmpty else { return nil }
+        let error = unstored.map { first, cause, count in
+            let indices = array.indices(ofChunks: first...first)
+            return "\(cause) (\(indices.count == 1 ? "member" : "members") \(indices)"
+                + (count == 1 ? ")" : ", and \(count - 1) more of the chunks)")
+        }
+        self.init(error: error, notices: notices.isEmpty ? nil : notices)
     }
 }
 

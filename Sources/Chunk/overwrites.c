@@ -1,0 +1,157 @@
+// A walk of the folder compares the files that members have written with the walk before. A file is
+// overwritten when it no longer begins with the content that it had, so members may append to one.
+//
+// inotify would spare the walks, but its instances are few, and shared with the daemon.
+#define _GNU_SOURCE
+#include "overwrites.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdint.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "frames.h"
+
+enum {
+    // Files beyond three quarters of the slots, and folders below the depth, are not watched.
+    slot_count = 1 << 14,
+    file_count_max = slot_count / 4 * 3,
+    depth_max = 32,
+    // So much of a file's beginning, and of its end, is compared.
+    sample_size = 32 << 10,
+    // The same number as `ChunkLog.overwrittenMax`.
+    found_count_max = 64,
+    // Walks may take this long, and this part of the chunk's time on top.
+    allowance_ns = 100 * 1000 * 1000,
+    time_share = 10,
+};
+
+struct file {
+    uint64_t path_hash;  // 0 in a free slot
+    uint64_t sample_hash;
+    int64_t size, changed_ns;
+    bool is_overwritten;
+};
+
+static struct file files[slot_count];
+static int file_count;
+static char found[found_count_max][overwritten_path_size_max + 1];
+static int found_count;
+
+static const char *folder = "";
+static dev_t device;
+static char path[PATH_MAX];
+// By the clock that stamps files. Inputs are older than the watch.
+static int64_t watch_began_ns, last_walk_began_ns;
+static int64_t spent_ns;
+
+static int64_t nanoseconds(struct timespec time) { return time.tv_sec * INT64_C(1000000000) + time.tv_nsec; }
+
+static int64_t read_clock(clockid_t clock) {
+    struct timespec time;
+    clock_gettime(clock, &time);
+    return nanoseconds(time);
+}
+
+static uint64_t hash(uint64_t value, const char *bytes, ssize_t size) {
+    for (ssize_t index = 0; index < size; index++) value = (value ^ (unsigned char)bytes[index]) * 0x100000001B3;
+    return value;
+}
+
+static const uint64_t hash_start = 0xCBF29CE484222325;
+
+// Hashes both ends of a file's first `size` bytes.
+static uint64_t sample(int descriptor, int64_t size) {
+    static char bytes[sample_size];
+    int64_t head = size < sample_size ? size : sample_size;
+    int64_t tail = size - head < sample_size ? size - head : sample_size;
+    uint64_t value = hash(hash_start, bytes, pread(descriptor, bytes, (size_t)head, 0));
+    return tail == 0 ? value : hash(value, bytes, pread(descriptor, bytes, (size_t)tail, size - tail));
+}
+
+static bool has_lost_content(const struct file *file, int descriptor, const struct stat *status) {
+    if (status->st_size < file->size) return true;
+    // The samples say nothing about the middle of a large file.
+    bool is_rewritten = status->st_size == file->size && nanoseconds(status->st_ctim) != file->changed_ns;
+    return (is_rewritten && file->size > 2 * sample_size) || sample(descriptor, file->size) != file->sample_hash;
+}
+
+static void compare(int parent, const char *name, const struct stat *status) {
+    uint64_t path_hash = hash(hash_start, path, (ssize_t)strlen(path)) | 1;
+    size_t slot = (path_hash >> 1) % slot_count;
+    while (files[slot].path_hash != 0 && files[slot].path_hash != path_hash) slot = (slot + 1) % slot_count;
+    struct file *file = &files[slot];
+    bool is_known = file->path_hash != 0;
+    int64_t changed_ns = nanoseconds(status->st_ctim);
+    // A change within the clock's tick of the last walk may have left the time as it was.
+    bool is_unchanged = changed_ns == file->changed_ns && changed_ns < last_walk_began_ns;
+    if (is_known ? file->is_overwritten || is_unchanged : file_count == file_count_max) return;
+    int descriptor = openat(parent, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (descriptor < 0) return;
+    if (is_known && has_lost_content(file, descriptor, status)) {
+        file->is_overwritten = true;
+        if (found_count < found_count_max && strlen(path) < sizeof *found) strcpy(found[found_count++], path);
+    } else {
+        file_count += !is_known;
+        *file = (struct file){path_hash, sample(descriptor, status->st_size), status->st_size, changed_ns, false};
+    }
+    close(descriptor);
+}
+
+// A volume is no part of the outputs, and may be large.
+static bool is_mount_point(int parent, const char *name) {
+    struct statx status;
+    return statx(parent, name, AT_SYMLINK_NOFOLLOW, 0, &status) == 0 &&
+           (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
+// Walks a folder whose path, with a final slash, is the first `size` bytes of `path`; follows no link.
+static void walk(int parent, const char *name, size_t size, int depth) {
+    int descriptor = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (descriptor < 0) return;
+    DIR *listing = fdopendir(descriptor);
+    if (listing == NULL) {
+        close(descriptor);
+        return;
+    }
+    for (struct dirent *entry; (entry = readdir(listing)) != NULL;) {
+        struct stat status;
+        size_t end = size + strlen(entry->d_name);
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 || end >= sizeof path ||
+            fstatat(descriptor, entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0 || status.st_dev != device)
+            continue;
+        strcpy(path + size, entry->d_name);
+        if (S_ISREG(status.st_mode) && nanoseconds(status.st_ctim) >= watch_began_ns) {
+            compare(descriptor, entry->d_name, &status);
+        } else if (S_ISDIR(status.st_mode) && depth < depth_max && !is_mount_point(descriptor, entry->d_name)) {
+            path[end] = '/';
+            walk(descriptor, entry->d_name, end + 1, depth + 1);
+        }
+    }
+    closedir(listing);
+}
+
+void watch_folder(const char *watched) {
+    struct stat status;
+    if (stat(watched, &status) != 0) return;
+    folder = watched;
+    device = status.st_dev;
+    watch_began_ns = read_clock(CLOCK_REALTIME_COARSE);
+}
+
+void look_for_overwrites(bool is_due) {
+    int64_t now_ns = read_clock(CLOCK_REALTIME_COARSE);
+    if (folder[0] == 0 || (!is_due && spent_ns > allowance_ns + (now_ns - watch_began_ns) / time_share)) return;
+    int64_t before_ns = read_clock(CLOCK_PROCESS_CPUTIME_ID);
+    walk(AT_FDCWD, folder, 0, 0);
+    spent_ns += read_clock(CLOCK_PROCESS_CPUTIME_ID) - before_ns;
+    last_walk_began_ns = now_ns;
+}
+
+void log_overwrites(void) {
+    for (int index = 0; index < found_count; index++) log_overwritten(found[index]);
+}

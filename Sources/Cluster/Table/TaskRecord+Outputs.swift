@@ -1,0 +1,23 @@
+import Model
+
+extension TaskRecord {
+    /// The committed outcome; that of a canceled task with the outputs of the last attempt that ran.
+    ///
+    /// Any node may close a canceled task that nobody holds, and that close names no outputs: the
+    /// task waited for a restart, or its holder's lease was over. The holder's row may even arrive
+    /// after the close, so no rule for the closing node could keep them.
+    var outcomeWithOutputs: TaskOutcome? {
+        guard var outcome, outcome.kind == .canceled else { return outcome }
+        let (text, committed) = AttemptOutputs.split(outcome.reason)
+        guard committed.isEmpty, let row = attempts.last(where: { $0.started != nil }) else {
+            return outcome
+        }
+        var outputs = row.outputs
+        // A chunk's result gives its log as that of the newest attempt.
+        if row.token != latestAttempt?.token { outputs.log = nil }
+        guard !outputs.isEmpty else { return outcome }
+        outputs.isFromRow = true
+        outcome.reason = outputs.attached(to: text)
+        return outcome
+    }
+}

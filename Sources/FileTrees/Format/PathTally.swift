@@ -1,0 +1,26 @@
+/// Counts paths and keeps the first, for a message that stays short however many there are.
+package struct PathTally: Hashable, Sendable {
+    private var first: TreePath?
+    private var count = 0
+
+    /// How many bytes of the end of a path are shown.
+    private static let shownSizeBytesMax = 48
+
+    /// Begins with no path.
+    package init() {}
+
+    /// Counts a path.
+    package mutating func add(_ path: TreePath) {
+        first = first ?? path
+        count += 1
+    }
+
+    /// Such as `'out.txt' and 2 more`; `nil` when there is no path.
+    package var text: String? {
+        guard let bytes = first?.bytes else { return nil }
+        // A cut must not begin inside a character.
+        let end = bytes.suffix(Self.shownSizeBytesMax).drop(while: UTF8.isContinuation)
+        let shown = (end.count < bytes.count ? "..." : "") + String(decoding: end, as: UTF8.self)
+        return FileTreeError.quoted(shown) + (count > 1 ? " and \(count - 1) more" : "")
+    }
+}

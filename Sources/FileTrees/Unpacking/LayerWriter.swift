@@ -1,0 +1,113 @@
+import Glibc
+
+/// Writes a tree into a folder that holds other trees and that nobody else uses yet.
+///
+/// What is there stays. Folders are merged, and equal files count as one.
+final class LayerWriter {
+    private let folders: FolderStack
+    private let owner: FileOwner?
+    private let suffix: String?
+    private let clashed: (TreePath) -> Void
+    private var current: (new: NewEntry, isNameTaken: Bool)?
+    /// A folder that is left out with all below it.
+    private var skipped: TreePath?
+
+    /// How many names beside an entry are tried.
+    private static let besideCountMax = 10_000
+
+    /// Prepares to write.
+    ///
+    /// - Parameters:
+    ///   - folder: The destination.
+    ///   - owner: Who owns the entries.
+    ///   - suffix: What is added to a name that is taken; without one, the entry is left out.
+    ///   - clashed: Is told the path that such an entry has got, or would have had.
+    /// - Throws: `FileTreeError` if the folder cannot be opened.
+    init(
+        folder: String, owner: FileOwner?, suffix: String?, clashed: @escaping (TreePath) -> Void
+    ) throws(FileTreeError) {
+        folders = FolderStack(try .destination(folder))
+        self.owner = owner
+        self.suffix = suffix
+        self.clashed = clashed
+    }
+
+    func write(_ piece: TreeReader.Piece) throws(FileTreeError) {
+        switch piece {
+        case .entry(let entry): try begin(entry)
+        case .content(let bytes, _): try current?.new.write(bytes)
+        }
+    }
+
+    func finish() throws(FileTreeError) {
+        try placeCurrent()
+        try folders.closeAll()
+    }
+
+    private func begin(_ entry: TreeEntry) throws(FileTreeError) {
+        try placeCurrent()
+        guard skipped?.contains(entry.path) != true else { return }
+        let parent = try folders.parent(of: entry.path)
+        guard entry.kind != .folder else { return try enter(entry, in: parent) }
+        let name = FileName(entry.path.name)
+        let isTaken = parent.file.status(of: name) != nil
+        current = (try NewEntry(entry, in: parent, named: isTaken ? .temporary() : name), isTaken)
+    }
+
+    private func enter(_ entry: TreeEntry, in parent: OutputFolder) throws(FileTreeError) {
+        let name = entry.path.name
+        if parent.file.status(of: FileName(name))?.kind == .folder {
+            return folders.push(try parent.open(entry, named: name))
+        }
+        for other in names(for: name) {
+            guard let folder = try parent.create(entry, named: other, owner: owner) else {
+                continue
+            }
+            if other != name { clashed(entry.path.parent.appending(other[...])) }
+            return folders.push(folder)
+        }
+        try leaveOut(entry, in: parent)
+    }
+
+    private func placeCurrent() throws(FileTreeError) {
+        guard let (new, isNameTaken) = current.take() else { return }
+        guard isNameTaken else {
+            try new.complete(owner: owner)
+            return new.keep()
+        }
+        let (path, parent) = (new.entry.path, new.folder)
+        for other in names(for: path.name) {
+            let name = FileName(other)
+            if let status = parent.file.status(of: name) {
+                if new.isIdentical(to: name, status: status) { return }
+                continue
+            }
+            try new.complete(owner: owner)
+            guard renameat(parent.descriptor, new.name.text, parent.descriptor, name.text) == 0
+            else { throw .system("write", parent.localPath(of: other)) }
+            new.keep()
+            return clashed(path.parent.appending(other[...]))
+        }
+        try leaveOut(new.entry, in: parent)
+    }
+
+    /// The name itself, and then those that a merge on the user's machine would try.
+    private func names(for name: [UInt8]) -> some Sequence<[UInt8]> {
+        (0...(suffix == nil ? 0 : Self.besideCountMax)).lazy.map { [suffix] number -> [UInt8] in
+            guard number > 0, let suffix else { return name }
+            let ending = Array((number == 1 ? suffix : "\(suffix).\(number)").utf8)
+            return Array(name.prefix(TreeLimits.nameSizeBytesMax - ending.count)) + ending
+        }
+    }
+
+    private func leaveOut(_ entry: TreeEntry, in parent: OutputFolder) throws(FileTreeError) {
+        guard suffix == nil else {
+            throw FileTreeError(
+                .limit,
+                "\(FileTreeError.quoted(parent.localPath(of: entry.path.name))) has more than "
+                    + "\(Self.besideCountMax) versions; give the files their own names")
+        }
+        skipped = entry.path
+        clashed(entry.path)
+    }
+}

@@ -1,0 +1,49 @@
+/// One of the trees that together are the outputs of a task or an array.
+package struct OutputPart: Hashable, Sendable {
+    /// The tree.
+    package var tree: BlobDigest
+    /// The first member of the chunk that left it; `nil` for a task.
+    package var firstIndex: UInt32?
+    /// The trees of the chunks that ran this chunk's failed members again.
+    ///
+    /// Their files take the place of this tree's, which a failed member may have left half-written.
+    package var replacedBy: [BlobDigest]
+
+    /// Describes a part.
+    package init(tree: BlobDigest, firstIndex: UInt32? = nil, replacedBy: [BlobDigest] = []) {
+        self.tree = tree
+        self.firstIndex = firstIndex
+        self.replacedBy = replacedBy
+    }
+}
+
+/// The files that an ended chunk has left.
+package struct ChunkFiles: Sendable {
+    private let tree: BlobDigest
+    private let indices: MemberIndices
+    private let failed: MemberIndices
+
+    /// Describes a chunk, of whose members those in `failed` are not complete.
+    package init(tree: BlobDigest, indices: MemberIndices, failed: MemberIndices) {
+        self.tree = tree
+        self.indices = indices
+        self.failed = failed
+    }
+
+    /// One part for each chunk; the chunks of an array must come before those of its retry.
+    package static func parts(of chunks: [ChunkFiles]) -> [OutputPart] {
+        var parts: [OutputPart] = []
+        // The parts in which each member has failed so far.
+        var failures: [UInt32: [Int]] = [:]
+        for chunk in chunks {
+            if !failures.isEmpty {
+                for part in Set(chunk.indices.flatMap { failures[$0] ?? [] }) {
+                    parts[part].replacedBy.append(chunk.tree)
+                }
+            }
+            for index in chunk.failed { failures[index, default: []].append(parts.count) }
+            parts.append(OutputPart(tree: chunk.tree, firstIndex: chunk.indices.first))
+        }
+        return parts
+    }
+}

@@ -1,0 +1,28 @@
+/// An ended array whose complete members give their files to the outputs of its retry.
+package struct RetriedArray: Hashable, Sendable {
+    /// The array.
+    package var id: TaskID
+    /// How many members it has.
+    package var memberCount: Int
+    /// How many of them are complete; a node that finds fewer lacks some of the array's results.
+    package var completeCount: Int
+
+    /// The most arrays that one retry continues.
+    package static let countMax = 256
+
+    /// Describes an array.
+    package init(id: TaskID, memberCount: Int, completeCount: Int) {
+        self.id = id
+        self.memberCount = memberCount
+        self.completeCount = completeCount
+    }
+}
+
+extension TaskSpec {
+    /// How many members of the first retried array are neither complete nor in this retry.
+    package var omittedMemberCount: Int {
+        guard let first = retried.first, let array else { return 0 }
+        let rest = retried.reduce(first.memberCount) { $0 - $1.completeCount }
+        return max(rest - array.indices.count, 0)
+    }
+}

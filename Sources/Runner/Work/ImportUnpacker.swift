@@ -1,0 +1,83 @@
+import FileTrees
+import Model
+
+/// Puts parents' outputs and a task's own inputs into one folder, and records what met there.
+struct ImportUnpacker {
+    private let folder: WorkFolder
+    private let blobs: BlobStore
+    private let layers: LayeredUnpacker
+    private var omittedMemberCount = 0
+    private var overwritten: String?
+
+    /// How much of a task's ID names it, as in the client's tables.
+    private static let shortIDLength = 12
+
+    init(into folder: WorkFolder, options: UnpackOptions, blobs: BlobStore) {
+        self.folder = folder
+        self.blobs = blobs
+        layers = LayeredUnpacker(into: folder.root, options: options)
+    }
+
+    /// Unpacks one parent's outputs; a file whose name is taken goes beside the other.
+    mutating func add(_ imported: ImportedFiles, admit: (TreeProgress) throws -> Void) throws {
+        let path = try TreePath(imported.path)
+        let shortID = String(imported.parent.description.suffix(Self.shortIDLength))
+        var hasMatch = path.isRoot
+        for part in imported.parts {
+            let suffix = ".task-" + (part.firstIndex.map { "\($0)" } ?? shortID)
+            if try add(part, below: path, suffix: suffix, admit: admit) { hasMatch = true }
+        }
+        guard hasMatch else {
+            throw WorkInputs.Failure.task(
+                "\(FileTreeError.quoted(imported.path)) is not among the outputs of task "
+                    + "\(imported.parent); check the path in --upload-from")
+        }
+        omittedMemberCount = max(omittedMemberCount, imported.omittedMemberCount)
+        overwritten = overwritten ?? imported.overwritten
+    }
+
+    /// Unpacks the task's own inputs, except for the names that parents have brought.
+    ///
+    /// The user still has those files, and a stale copy beside a parent's would match `out/*` too.
+    func add(inputs: BlobDigest, admit: (TreeProgress) throws -> Void) throws {
+        _ = try add(OutputPart(tree: inputs), below: .root, suffix: nil, admit: admit)
+    }
+
+    /// Writes the baseline, and the folder's `inputNotice` if there is something to say.
+    func finish() throws {
+        try layers.finish()
+        let clauses: [String?] = [
+            omittedMemberCount == 0
+                ? nil : "the parent is a retry that left out \(omittedMemberCount) of the members",
+            overwritten.map { "members of one chunk had overwritten \($0)" },
+            layers.renamed.text.map { "files had the same name, and were kept as \($0)" },
+            layers.displaced.text.map { "parents' files replaced the uploaded \($0)" },
+            layers.excluded.text.map { "a retry replaced its failed chunk's \($0)" },
+        ]
+        let notice = clauses.compactMap { $0 }.joined(separator: "; ")
+        guard !notice.isEmpty else { return }
+        try Files.write(Array("--upload-from: \(notice)".utf8), to: folder.inputNoticeFile)
+    }
+
+    private func add(
+        _ part: OutputPart, below path: TreePath, suffix: String?,
+        admit: (TreeProgress) throws -> Void
+    ) throws -> Bool {
+        let reader = try blobs.reader(of: part.tree)
+        let manifest = try TreeManifest(root: part.tree, from: reader)
+        let replaced = try manifest.files(replacedBy: part.replacedBy) { try blobs.reader(of: $0) }
+        // For a small tree, a second thread costs more than it saves.
+        let isLarge = manifest.tree.sizeBytes > LargeJobLimit.smallSizeBytesMax
+        let source: any BlobSource = isLarge ? ReadAhead(reader) : reader
+        return try layers.add(
+            manifest, below: path, except: replaced, suffix: suffix, from: source, admit: admit)
+    }
+}
+
+extension WorkFolder {
+    /// Holds `inputNotice`.
+    var inputNoticeFile: String { "\(directory)/notice" }
+
+    /// What the user must know about how parents' outputs were unpacked.
+    var inputNotice: String? { Files.text(inputNoticeFile) }
+}
