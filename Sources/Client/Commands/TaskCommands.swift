@@ -200,7 +200,7 @@ struct WaitCommand: AsyncParsableCommand {
             for task in tasks.map(\.id) {
                 let end = try await ends.end(of: task)
                 Output.line(tasks.count > 1 ? "\(task) \(end.state)" : end.state)
-                let own = Attachment.code(of: end, name: tasks.count > 1 ? task : nil)
+                let own = TaskWaiter.code(of: end, name: tasks.count > 1 ? task : nil)
                 if code == 0 { code = own }
             }
             throw ExitCode(code)

@@ -43,7 +43,7 @@ enum StatusReport {
         let attempt = record.latestAttempt
         let isQueued = record.state == .queued
         let (reason, outputs) = AttemptOutputs.split(
-            record.outcome?.reason ?? attempt?.reason ?? "")
+            record.outcomeWithOutputs?.reason ?? attempt?.reason ?? "")
         var status = TaskStatus(
             id: record.id, state: record.state, spec: record.spec,
             node: isQueued ? nil : attempt?.node,

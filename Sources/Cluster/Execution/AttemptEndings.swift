@@ -76,7 +76,11 @@ struct AttemptEndings: Sendable {
     mutating func stored(
         _ id: ContainerID, _ outputs: AttemptOutputs, _ context: ExecutionContext
     ) -> [Action] {
-        guard case .storing(let allocation, let exit) = steps[id] else { return [] }
+        guard case .storing(var allocation, let exit) = steps[id] else { return [] }
+        // The note has shown the notice so far, and a reason has no room for it twice.
+        if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
+            allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))
+        }
         return report(allocation, exit, reason: "", outputs, context)
     }
 

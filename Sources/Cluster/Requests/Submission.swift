@@ -29,6 +29,7 @@ struct Submission: Sendable {
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
         if let start = known?.schedule?.start { resolved.schedule?.start = start }
         if known == nil { try resolved.checkPlace(as: task, in: table) }
+        if known == nil { try resolved.checkRetriedParents(table, features) }
         spec = try resolved.resolvingParents(as: task, known: known, table)
         try Submission.validateArray(spec)
         try Submission.validate(spec)

@@ -58,10 +58,13 @@ extension SpecView {
 extension OutputsView {
     /// What the API shows of an attempt's outputs; `nil` when there is nothing.
     init?(_ outputs: AttemptOutputs) {
-        guard !outputs.trees.isEmpty || outputs.failure != nil else { return nil }
+        let notices = outputs.notices
+        guard !outputs.trees.isEmpty || outputs.failure != nil || !notices.isEmpty else {
+            return nil
+        }
         self.init(
             files: outputs.files.map(TreeView.init), log: outputs.log.map(TreeView.init),
-            error: outputs.failure)
+            error: outputs.failure, notices: notices.isEmpty ? nil : notices)
     }
 }
 
