@@ -42,6 +42,9 @@ import Testing
             first: "echo 1 >f", second: "mkdir d; echo 2 | tee f d/f d/ff >d/g", path: "d/f",
             expected: "d/ d/f=2 f=1"),
         Row(first: "echo 1 >d", second: "mkdir d; echo 2 >d/g", path: "d/f", expected: "d=1"),
+        Row(
+            first: "echo 1 >f", second: "mkdir d; echo 2 | tee d/f >d/g; ln -s d/f best",
+            path: "best", expected: "best->d/f d/ d/f=2 f=1"),
     ])
     func `the first tree keeps a name, clashes are reported, and all counts as input`(row: Row)
         throws

@@ -3,8 +3,6 @@ final class FreshWriter {
     private let folders: FolderStack
     private let owner: FileOwner?
     private let baseline: StampWriter?
-    /// Whether an entry takes the place of one with its name; otherwise that is an error.
-    private let replaces: Bool
     private var current: NewEntry?
     private var latestChangeNanoseconds: Int64 = 0
 
@@ -12,15 +10,6 @@ final class FreshWriter {
         folders = FolderStack(try .destination(folder))
         owner = options.owner
         baseline = options.baselinePath.map(StampWriter.init)
-        replaces = false
-    }
-
-    /// Writes over earlier trees, without a baseline.
-    init(folder: String, replacingFor owner: FileOwner?) throws(FileTreeError) {
-        folders = FolderStack(try .destination(folder))
-        self.owner = owner
-        baseline = nil
-        replaces = true
     }
 
     func write(_ piece: TreeReader.Piece) throws(FileTreeError) {
@@ -43,14 +32,6 @@ final class FreshWriter {
         try completeCurrent()
         let parent = try folders.parent(of: entry.path)
         let name = entry.path.name
-        if replaces, let present = parent.file.status(of: FileName(name)) {
-            if present.kind == .folder, entry.kind == .folder {
-                var folder = try parent.open(entry, named: name)
-                folder.closing = .apply(entry, owner)
-                return folders.push(folder)
-            }
-            try parent.remove(named: name)
-        }
         guard entry.kind == .folder else {
             current = try NewEntry(entry, in: parent, named: FileName(name))
             return

@@ -25,7 +25,7 @@ package final class LayeredUnpacker {
     ///
     /// - Parameters:
     ///   - manifest: The tree.
-    ///   - path: The part to take, which keeps its place.
+    ///   - path: The part to take, which keeps its place; if it is a link, its target comes too.
     ///   - exclusions: Files and links to leave out.
     ///   - suffix: Is added to the name of an entry that differs from the one in its place. Without
     ///     a suffix, such an entry is left out.
@@ -41,7 +41,15 @@ package final class LayeredUnpacker {
     ) throws -> Bool {
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
         try meter.add()
-        let size = try size(below: path, in: manifest, from: source)
+        var part = DownloadGlobs(path: path)
+        if !path.isRoot, let route = try LinkResolver(manifest, from: source).resolve(path),
+            let link = route.links.first, !route.end.contains(link)
+        {
+            for other in route.links + [route.end] { part.add(other) }
+        }
+        let size =
+            path.isRoot
+            ? TreeProgress(manifest.tree) : try size(of: part, in: manifest, from: source)
         guard size.entryCount > 0 else { return false }
         try admit(size)
         var reader = TreeReader(manifest, source: source)
@@ -50,7 +58,10 @@ package final class LayeredUnpacker {
             if suffix == nil { displaced.add(clash) } else { renamed.add(clash) }
         }
         try reader.read { entry in
-            guard path.contains(entry.path) || entry.path.contains(path) else { return false }
+            guard
+                path.isRoot
+                    || part.decision(on: entry.path, isFolder: entry.kind == .folder) != .skip
+            else { return false }
             guard exclusions.contains(entry.path) else { return true }
             excluded.add(entry.path)
             return false
@@ -79,12 +90,11 @@ package final class LayeredUnpacker {
     }
 
     private func size(
-        below path: TreePath, in manifest: TreeManifest, from source: some BlobSource
+        of part: DownloadGlobs, in manifest: TreeManifest, from source: some BlobSource
     ) throws -> TreeProgress {
-        if path.isRoot { return TreeProgress(manifest.tree) }
         var size = TreeProgress()
         try manifest.forEachEntry(from: source) { entry in
-            guard path.contains(entry.path) else { return }
+            guard part.matches(entry.path, isFolder: entry.kind == .folder) else { return }
             size.sizeBytes += entry.sizeBytes
             size.entryCount += 1
         }

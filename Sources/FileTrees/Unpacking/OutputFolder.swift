@@ -63,21 +63,6 @@ struct OutputFolder {
         return folder
     }
 
-    /// Removes an entry and all below it; follows no link.
-    func remove(named name: [UInt8]) throws(FileTreeError) {
-        if unlinkat(descriptor, FileName(name).text, 0) == 0 { return }
-        guard errno == EISDIR else { throw .system("replace", localPath(of: name)) }
-        let entry = TreeEntry(
-            path: path.appending(name[...]), kind: .folder, mode: 0, modifiedNanoseconds: 0)
-        let folder = try open(entry, named: name)
-        guard var listing = FolderListing(folder.file, countMax: Int(TreeLimits.entryCountMax))
-        else { throw .system("read", folder.localPath) }
-        while let inner = listing.next() { try folder.remove(named: Array(inner)) }
-        guard unlinkat(descriptor, FileName(name).text, AT_REMOVEDIR) == 0 else {
-            throw .system("replace", folder.localPath)
-        }
-    }
-
     func close() throws(FileTreeError) {
         let isDone =
             switch closing {
