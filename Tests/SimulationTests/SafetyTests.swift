@@ -134,6 +134,15 @@ import Testing
         #expect(violations.first { _ in true }?.message.contains("use all its CPU") == true)
     }
 
+    @Test func `a node that fails a task for giving way is noticed within fifty seeds`() {
+        let violations = (0..<50 as Range<UInt64>).lazy.compactMap { seed in
+            var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 100)
+            scenario.mutation = .node(.failsDisplacedTasks)
+            return World.run(scenario).violation
+        }
+        #expect(violations.first { _ in true }?.message.contains("no attempt failed") == true)
+    }
+
     @Test(arguments: DriverMutation.allCases)
     func `a broken driver is noticed within two hundred seeds`(mutation: DriverMutation) {
         // It takes a disk that fails at the wrong moment, and then a crash: one seed in twenty has both.

@@ -15,6 +15,8 @@ package struct Checker: Sendable {
     private var exitCodes: [TaskID: Set<Int32>] = [:]
     /// Of those that were ended because their run time was up.
     private var timedOutCodes: [TaskID: Set<Int32>] = [:]
+    /// The tasks of which an attempt gave way to a reservation.
+    private var displaced: Set<TaskID> = []
     private var outcomes: [TaskID: TaskState] = [:]
     private var lockTables: [FencingToken: (digest: UInt64, node: String)] = [:]
     private var entries: [FencingToken: (term: UInt64, print: UInt64, node: String)] = [:]
@@ -162,7 +164,9 @@ package struct Checker: Sendable {
         suspended(id, on: node)
         guard let exit else { return }
         switch cause {
-        case nil: exitCodes[id.task, default: []].insert(exit.code)
+        case .displaced: displaced.insert(id.task)
+        case nil, .outOfMemory, .filledDisk, .tooManyProcesses:
+            exitCodes[id.task, default: []].insert(exit.code)
         case .timedOut: timedOutCodes[id.task, default: []].insert(exit.code)
         case .canceled, .handedBack, .drained, .withdrawn, .forfeited: break
         }
@@ -223,6 +227,9 @@ package struct Checker: Sendable {
         guard let code = status.exit?.code else { return false }
         if Behaviour(of: status.spec).startFailure?.code == code { return true }
         if timedOutCodes[status.id]?.contains(code) == true { return true }
+        // Giving way fails only a task that may not restart.
+        let mayBeLast = status.spec.restart == .never || status.spec.attemptsMax != nil
+        if code == 137, mayBeLast, displaced.contains(status.id) { return true }
         return exitCodes[status.id]?.contains(code) == true
             && (code != 0 || status.spec.timeout != nil)
     }

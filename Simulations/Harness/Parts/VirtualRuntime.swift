@@ -218,6 +218,15 @@ package struct VirtualRuntime: Sendable {
         ending(id, .exited(ExitStatus(code: 137)))
     }
 
+    /// The runner kills a running container, because a task with a reservation needs its memory.
+    package mutating func displace(_ id: ContainerID) -> Step? {
+        guard containers[id]?.endCause == nil, containers[id]?.isBusy == false,
+            let step = ending(id, .exited(ExitStatus(code: 137, wasOutOfMemory: true)))
+        else { return nil }
+        containers[id]?.endCause = .displaced
+        return step
+    }
+
     /// A running program ends by itself at another time than was said before.
     package mutating func postponed(_ id: ContainerID, by delay: Int64) -> [Step] {
         guard let container = containers[id], container.phase == .running, !container.isBusy

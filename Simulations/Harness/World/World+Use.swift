@@ -25,6 +25,23 @@ extension World {
         // The node counts only what it holds a claim for; it is killing the others.
         machine.use.saturating = busy.filter { machine.runtime[$0]?.endCause == nil }
         tell(machine, .containersMeasured(busy.map { MeasuredUse(container: $0, resources: use) }))
+        displaceOne(of: busy, using: use.memoryBytes, on: machine)
+    }
+
+    /// Has a busy program give way to a task beside it that named its memory, in one attempt of four.
+    private func displaceOne(of busy: [ContainerID], using bytes: UInt64, on machine: Machine) {
+        let hasNamed = machine.runtime.ids.contains {
+            machine.runtime[$0]?.phase == .running && !busy.contains($0)
+        }
+        guard hasNamed, machine.pausedUntil <= now,
+            let id = busy.first(where: { $0.token.index.isMultiple(of: 4) }),
+            let end = machine.runtime.displace(id)
+        else { return }
+        let usage = ResourceUsage(
+            cpuMicroseconds: 0, memoryPeakBytes: bytes, readBytes: 0, writtenBytes: 0)
+        tell(machine, .container(id, .used(usage)))
+        tell(machine, .container(id, .killed(because: .displaced)))
+        advance(machine, end)
     }
 
     /// Whether the runtime finds no room for a task, because busy programs use all memory.

@@ -70,7 +70,7 @@ struct Allocation: Sendable {
     /// One that a forced drain stops for good keeps its outputs.
     var isHandedBack: Bool {
         endCause == .handedBack || endCause == .withdrawn
-            || endCause == .drained && runsAgain(after: .loss)
+            || (endCause == .drained || endCause == .displaced) && runsAgain(after: .loss)
     }
 
     /// Adds its parents' outputs to the task's inputs.

@@ -139,6 +139,8 @@ struct AttemptEndings: Sendable {
         let removal: Action =
             switch allocation.endCause {
             case .timedOut where exit.code != 0, nil: .supervisor(.removeOnceStored(id))
+            case .outOfMemory, .displaced, .filledDisk, .tooManyProcesses:
+                .supervisor(.removeOnceStored(id))
             // Until the row is on disk, only the container leads a restarted daemon to the outputs.
             case _ where !outputs.trees.isEmpty: .supervisor(.removeOnceStored(id))
             // If the cause could not be recorded, a restarted daemon would take the container's

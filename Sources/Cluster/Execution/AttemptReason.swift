@@ -15,6 +15,15 @@ enum AttemptReason {
     static let devicesInUse = "the node's devices are still in use by other containers"
     static let endedBeforeCreation = "stopped before its container was created"
     static let endedDuringCreation = "stopped while its container was being created"
+    static let displaced =
+        "out of memory: the task has no --memory, and had to give way to other tasks on its node; "
+        + "reserve memory with --memory"
+    static let filledDisk =
+        "stopped because the node's disk was nearly full, and this task had written the most; "
+        + "write less, or write to a volume on another disk"
+    static let tooManyProcesses =
+        "stopped because the node had nearly run out of process IDs, and this task had the most "
+        + "processes and threads; start fewer, or limit them with --pids"
 
     static func creationTimedOut(after limit: Duration) -> String {
         "the container was not created within \(Int(limit.seconds)) s: a volume or "

@@ -54,9 +54,16 @@ struct AttemptReport {
             close(.canceled, exit: exit, reason: reason)
         case .timedOut:
             failed(exit, reason: AttemptReason.timedOut(allocation.spec))
-        case nil where exit.code == 0 && reason.isEmpty:
+        // A program that exited with 0 did so before the runner's kill reached it.
+        case _ where exit.code == 0 && reason.isEmpty:
             succeeded(exit)
-        case nil:
+        case .displaced:
+            displaced(exit)
+        case .filledDisk:
+            failed(exit, reason: AttemptReason.filledDisk)
+        case .tooManyProcesses:
+            failed(exit, reason: AttemptReason.tooManyProcesses)
+        case .outOfMemory, nil:
             failed(exit, reason: reason)
         }
     }
@@ -76,7 +83,8 @@ struct AttemptReport {
             neverRan(reason: AttemptReason.nodeDrained, backoff: .zero)
         case .canceled:
             close(.canceled, exit: nil, reason: reason)
-        case .timedOut, .handedBack, .drained, nil:
+        case .timedOut, .handedBack, .drained, .outOfMemory, .displaced, .filledDisk,
+            .tooManyProcesses, nil:
             lost(exit: nil, reason: reason)
         }
     }
@@ -123,6 +131,16 @@ struct AttemptReport {
         return Ending(
             row: row(.failed, exit: exit, reason: reason),
             settlement: release(after: .failure, backoff: backoff))
+    }
+
+    /// It restarts as after the loss of its node; the row's exit and usage tell what it needs then.
+    private func displaced(_ exit: ExitStatus) -> Ending {
+        guard allocation.runsAgain(after: .loss) else {
+            return close(.failed, exit: exit, reason: AttemptReason.displaced)
+        }
+        return Ending(
+            row: row(.lost, exit: exit, reason: AttemptReason.displaced),
+            settlement: release(after: .loss, backoff: .zero))
     }
 
     private func lost(exit: ExitStatus?, reason: String) -> Ending {

@@ -65,7 +65,12 @@ struct ContainerSupervisor: Sendable {
             allocations[id]?.isCreated = true
             return [.scheduler(.containerCreated)] + startIfReady(id.task, context, table)
         case .started: return started(allocation, context, table)
-        case .noted(let text): allocations[id]?.note = TaskOutcome.cut(text)
+        case .noted(let text):
+            allocations[id]?.note = AttemptReason.joining(allocation.note, note: text, exit: nil)
+        case .killed(let cause):
+            if !mutation.isOn(.failsDisplacedTasks) {
+                allocations[id]?.endCause = allocation.endCause ?? cause
+            }
         case .used(let usage): allocations[id]?.usage = usage
         case .stopped(let time): allocations[id]?.ended = time
         case .exited(let status): return exited(allocation, status, failure: nil, context, table)
@@ -431,7 +436,7 @@ struct ContainerSupervisor: Sendable {
     private mutating func cleanUp(_ id: ContainerID, after event: ContainerEvent) -> [Action] {
         switch event {
         case .created, .started: return kill(id, because: .forfeited)
-        case .noted, .used, .stopped: return []
+        case .noted, .used, .stopped, .killed: return []
         case .exited, .failed, .vanished, .declined:
             devices.release(id)
             var actions: [Action] = [.container(id, .remove)]

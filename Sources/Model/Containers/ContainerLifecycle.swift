@@ -39,6 +39,14 @@ package enum EndCause: String, Hashable, Sendable {
     case withdrawn
     /// The lease ended, or the claim turned out to be another's: it is not ours any more.
     case forfeited
+    /// The memory that tasks without `--memory` share ran out, and this task used most: it fails.
+    case outOfMemory
+    /// The task had no `--memory`, and gave way to one that did: it goes back into the queue.
+    case displaced
+    /// The node's disk was nearly full, and this task had written most: it fails.
+    case filledDisk
+    /// The node had nearly run out of process IDs, and this task had most processes: it fails.
+    case tooManyProcesses
 }
 
 /// What the container runtime tells about one container.
@@ -47,13 +55,16 @@ package enum ContainerEvent: Hashable, Sendable {
     case created
     /// The program runs.
     case started
-    /// Something that a person should know about it, while it goes on: limits that don't hold here.
+    /// Something that a person should know about it, such as limits that don't hold here.
     case noted(String)
     /// What its processes have used up; comes before its end, when that much is known.
     case used(ResourceUsage)
     /// When its program ended, by this machine's clock; comes before its end, when that is known. A
     /// daemon that was away or frozen hears of the end much later.
     case stopped(at: WallTime)
+    /// The runner killed it to protect the other tasks, which could not wait for the core; comes
+    /// before its end.
+    case killed(because: EndCause)
     /// The program has ended, and no process of the container is left.
     case exited(ExitStatus)
     /// The container could not be made or started, and nothing of it runs.
