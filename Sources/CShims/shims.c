@@ -5,6 +5,7 @@
 #include <link.h>
 #include <linux/dqblk_xfs.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <linux/openat2.h>
 #include <linux/quota.h>
 #include <malloc.h>
@@ -24,6 +25,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/time.h>
@@ -220,6 +222,15 @@ int magpie_punch_hole(const char *path, uint64_t length) {
     close(descriptor);
     errno = failure;
     return status;
+}
+
+int magpie_preallocate(int descriptor, uint64_t offset, uint64_t length) {
+    return fallocate(descriptor, FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)length);
+}
+
+int magpie_is_on_overlay(const char *path) {
+    struct statfs status;
+    return statfs(path, &status) == 0 && status.f_type == OVERLAYFS_SUPER_MAGIC;
 }
 
 int64_t magpie_data_offset(int descriptor, int64_t offset) {

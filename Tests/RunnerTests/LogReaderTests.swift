@@ -34,6 +34,24 @@ import Testing
         }
     }
 
+    @Test(arguments: [true, false])
+    func `a record that a full disk cut off is a gap, and one that a program printed is not`(
+        isTorn: Bool
+    ) throws {
+        try withFolder { folder in
+            let head = String(
+                (line("first") + line(String(repeating: "x", count: 5_000))).prefix(4_096))
+            let printed = line("next").replacingOccurrences(of: "2026", with: "2025")
+            try write(head, isTorn ? line("next") : printed, to: folder + "/log")
+            let reader = LogReader(directory: folder)
+            let first = reader.read(from: .at(.beginning), isOver: true)
+            #expect(first.entries.count == (isTorn ? 1 : 2) && first.isEnd != isTorn)
+            let second = reader.read(from: .at(first.next), isOver: true)
+            #expect(second.hasGap(after: .at(first.next)) == isTorn)
+            #expect(second.entries.map(\.text) == (isTorn ? ["next\n"] : []))
+        }
+    }
+
     @Test func `a line that is not whole is left for later`() throws {
         try withFolder { folder in
             let whole = line("first")

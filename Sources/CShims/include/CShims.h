@@ -72,6 +72,14 @@ int64_t magpie_data_offset(int descriptor, int64_t offset);
 /// Frees the disk's blocks under the first `length` bytes of a file, whose size and other bytes stay;
 /// 0, or -1 and errno (some file systems can't).
 int magpie_punch_hole(const char *path, uint64_t length);
+
+/// Allocates disk blocks for a range of a file, whose size stays; 0, or -1 and errno (some file
+/// systems can't).
+int magpie_preallocate(int descriptor, uint64_t offset, uint64_t length);
+
+/// Whether a file is on an overlay file system.
+int magpie_is_on_overlay(const char *path);
+
 /// Opens a path below a directory as if that were the root: neither `..` nor links lead out of it.
 /// -1 and errno on failure.
 int magpie_open_inside(int directory, const char *path, int flags, uint32_t mode);

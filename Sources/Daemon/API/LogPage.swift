@@ -19,7 +19,8 @@ struct LogPage {
     private var attempt: FencingToken?
 
     static let gapNotice =
-        "some output is missing here: it was rotated out before it was read, or never copied"
+        "some output is missing here: it was rotated out before it was read, the node's disk was "
+        + "full, or it was never copied"
     static let doubtNotice =
         "a node was lost here; any later output that the task wrote on it is missing"
     static let copyNotice =

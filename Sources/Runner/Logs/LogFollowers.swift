@@ -20,6 +20,8 @@ struct LogFollowers {
         var next: LogCursor
         /// When it does not count any more.
         var end: ContinuousClock.Instant
+        /// Whether it may never come.
+        var isAwaited = false
     }
 
     /// In the order in which they were heard of.
@@ -28,9 +30,13 @@ struct LogFollowers {
     private var large: Set<ContainerID> = []
 
     /// A program starts, or the daemon does: readers come now, if there are any.
-    mutating func expect(in id: ContainerID, at now: ContinuousClock.Instant) {
-        add(
-            Follower(begin: .beginning, next: .beginning, end: now + LogFollowers.delayMax), to: id)
+    ///
+    /// With `isAwaited` nobody is known to read the log.
+    mutating func expect(
+        in id: ContainerID, at now: ContinuousClock.Instant, isAwaited: Bool = false
+    ) {
+        let end = now + LogFollowers.delayMax
+        add(Follower(begin: .beginning, next: .beginning, end: end, isAwaited: isAwaited), to: id)
     }
 
     /// Somebody has read on.
@@ -61,6 +67,11 @@ struct LogFollowers {
     /// From where on somebody has yet to read a log; `nil` when nobody reads it.
     func place(in id: ContainerID, at now: ContinuousClock.Instant) -> LogCursor? {
         followers[id]?.filter { $0.end > now }.map(\.begin).min()
+    }
+
+    /// Whether all who count for a log may never come.
+    func isOnlyAwaited(in id: ContainerID, at now: ContinuousClock.Instant) -> Bool {
+        followers[id, default: []].allSatisfy { $0.isAwaited || $0.end <= now }
     }
 
     /// Takes note of whether a log was left with more than it usually holds.

@@ -127,18 +127,28 @@ struct LogReader {
         skipHole(file, &part)
         let limit = LogChunk.sizeBytesMax / 2
         guard let bytes = file.read(offset: part.begin, limit: limit) else { return nil }
+        let start = part.begin
         var begin = 0
         while let end = bytes[begin...].firstIndex(of: UInt8(ascii: "\n")) {
             let line = bytes[begin..<end]
+            if let tear = LogGap.tear(in: line, offset: start) {
+                // A gap lies before an excerpt, never inside it.
+                guard part.entries.isEmpty else {
+                    (part.end, part.isCut) = (start + UInt64(begin), true)
+                    return part
+                }
+                (begin, part.begin) = (tear, start + UInt64(tear))
+                continue
+            }
             begin = end + 1
             guard var entry = LogReader.entry(line) else { continue }
-            entry.endOffset = part.begin + UInt64(begin)
+            entry.endOffset = start + UInt64(begin)
             part.entries.append(entry)
         }
         // A record is never as long as a chunk: this is no log, and must not hold its reader.
         part.isCut = bytes.count == limit
         if part.isCut, begin == 0 { begin = bytes.count }
-        part.end = part.begin + UInt64(begin)
+        part.end = start + UInt64(begin)
         return part
     }
 

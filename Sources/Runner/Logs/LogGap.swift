@@ -1,0 +1,64 @@
+import Glibc
+
+/// How a log shows that output is missing because its disk was full.
+///
+/// The segment ends at the gap, and the next number is skipped. That needs no disk block, is stored and
+/// copied with the log, and readers of every version report a missing segment.
+enum LogGap {
+    /// With so many segments no more gaps are marked; those before are still reported.
+    private static let segmentsMax = 1 << 14
+    /// The kernel cuts a write that a full disk refuses at a multiple of this, in bytes.
+    private static let pageSizeBytes = 4_096
+    /// What a record begins with, `0` for any digit.
+    private static let timeShape = Array("0000-00-00T00:00:00.000000000".utf8)
+
+    /// Whether nothing was written since the last gap, or no more gaps are marked.
+    static func isMarked(in reader: LogReader) -> Bool {
+        let rotated = reader.segments.rotated
+        guard let last = rotated.last else { return false }
+        return rotated.count >= segmentsMax
+            || reader.files.size(of: "log.\(last)") == 1 && reader.files.size(of: "log") ?? 0 == 0
+    }
+
+    /// Renames the current segment, and skips a number; returns whether it did.
+    static func mark(in directory: String, after segment: UInt32) -> Bool {
+        // One byte of a hole: a log with nothing but a gap is not an empty log.
+        let spare = "\(directory)/gap"
+        guard (try? Files.write([], to: spare)) != nil, truncate(spare, 1) == 0,
+            rename("\(directory)/log", "\(directory)/log.\(segment)") == 0
+        else { return false }
+        rename(spare, "\(directory)/log.\(segment + 2)")
+        return true
+    }
+
+    /// Whether the last record of a log that has ended was cut off by a full disk.
+    static func hasTornEnd(_ reader: LogReader) -> Bool {
+        guard let size = reader.files.size(of: "log"), size > 0,
+            size.isMultiple(of: UInt64(pageSizeBytes))
+        else { return false }
+        return reader.files.open("log")?.read(offset: size - 1, limit: 1) != [UInt8(ascii: "\n")]
+    }
+
+    /// Where a new record begins inside a line that a full disk cut off, while no daemon saw it.
+    ///
+    /// A program may print such records itself, but none from after the line's own time.
+    ///
+    /// - Parameters:
+    ///   - line: A line of a segment.
+    ///   - offset: Where index 0 of the line's array lies in the segment.
+    /// - Returns: The index of the new record.
+    static func tear(in line: ArraySlice<UInt8>, offset: UInt64) -> Int? {
+        let past = Int((offset + UInt64(line.startIndex)) % UInt64(pageSizeBytes))
+        let boundaries = stride(
+            from: line.startIndex + pageSizeBytes - past, to: line.endIndex, by: pageSizeBytes)
+        return boundaries.first { index in
+            let time = line[index...].prefix(timeShape.count)
+            let isTime = time.elementsEqual(timeShape) { byte, shape in
+                shape == UInt8(ascii: "0") ? byte &- shape < 10 : byte == shape
+            }
+            let rest = line[index...].dropFirst(timeShape.count + "+00:00".utf8.count)
+            return isTime && rest.starts(with: " std".utf8)
+                && !time.lexicographicallyPrecedes(line[..<index].prefix(timeShape.count))
+        }
+    }
+}

@@ -1,0 +1,123 @@
+import CShims
+import Glibc
+import Model
+import Synchronization
+
+/// Keeps disk blocks allocated beyond the end of each running log, and notices when output is lost.
+///
+/// The monitor drops what a full disk refuses, and tells nobody. No write into the reserve fails, so
+/// a quiet task loses nothing. Once the reserve is used up and cannot be renewed, a change of the
+/// file's time shows a write that may have failed.
+final class LogReserves: Sendable {
+    private struct Log {
+        var inode: UInt64 = 0
+        /// The offset up to which the file has blocks.
+        var reservedEnd: UInt64 = 0
+        /// The file's time at the last look, in nanoseconds.
+        var changed: Int64?
+        /// Whether a write could fail at that look.
+        var isExposed = false
+        /// Whether output is lost, and the log does not show it yet.
+        var hasUnmarkedGap = false
+        var hadGap = false
+    }
+
+    /// The most that the monitor writes at once, in bytes.
+    private static let writeSizeBytesMax: UInt64 = 16 << 10
+
+    private let sizeBytes: UInt64
+    private let logs = Mutex<[ContainerID: Log]>([:])
+
+    init(segmentSizeBytes: UInt64) { sizeBytes = min(256 << 10, segmentSizeBytes / 2) }
+
+    /// Keeps a reserve for this log from the next `renew` on.
+    func begin(_ id: ContainerID) { logs.withLock { $0[id] = Log() } }
+
+    /// Forgets a log.
+    func end(_ id: ContainerID) { logs.withLock { $0[id] = nil } }
+
+    /// Whether a log of this size has used half of its reserve.
+    func isLow(_ id: ContainerID, sizeBytes size: UInt64) -> Bool {
+        logs.withLock { $0[id].map { size + sizeBytes / 2 > $0.reservedEnd } ?? false }
+    }
+
+    /// Whether the log has ever lost output.
+    func hadGap(_ id: ContainerID) -> Bool { logs.withLock { $0[id]?.hadGap == true } }
+
+    /// The monitor goes on in a new file, which has no reserve yet.
+    func rotated(_ id: ContainerID, hasMarkedGap: Bool) {
+        logs.withLock { logs in
+            logs[id]?.reservedEnd = 0
+            if hasMarkedGap { logs[id]?.hasUnmarkedGap = false }
+        }
+    }
+
+    /// Renews a log's reserve if it is low; may block.
+    ///
+    /// - Returns: Whether output is lost, and the log does not show it yet.
+    func renew(_ paths: ContainerPaths) -> Bool {
+        guard var log = logs.withLock({ $0[paths.id] }) else { return false }
+        let path = "\(paths.log)/log"
+        var status = stat()
+        guard stat(path, &status) == 0 else { return log.hasUnmarkedGap }
+        let size = UInt64(status.st_size)
+        if log.inode != UInt64(status.st_ino) { log.reservedEnd = 0 }
+        log.inode = UInt64(status.st_ino)
+        let wasWritten = log.changed.map { $0 != status.changedNanoseconds } ?? (size > 0)
+        let wasExposed = log.isExposed
+        if size + sizeBytes / 2 > log.reservedEnd {
+            let hasRoom = extend(&log, path, from: size)
+            log.isExposed = !hasRoom && size + LogReserves.writeSizeBytesMax / 2 > log.reservedEnd
+            // The attempt has changed the file's time, too.
+            stat(path, &status)
+        }
+        log.changed = status.changedNanoseconds
+        if wasWritten, wasExposed || log.isExposed {
+            (log.hasUnmarkedGap, log.hadGap) = (true, true)
+        }
+        logs.withLock { [log] in if $0[paths.id] != nil { $0[paths.id] = log } }
+        return log.hasUnmarkedGap
+    }
+
+    /// Whether a log whose program has ended is within its reserve, and never lost output.
+    func isWhole(_ paths: ContainerPaths) -> Bool {
+        var status = stat()
+        guard let log = logs.withLock({ $0[paths.id] }), stat("\(paths.log)/log", &status) == 0
+        else { return false }
+        return !log.hadGap && !log.isExposed && log.inode == UInt64(status.st_ino)
+            && UInt64(status.st_size) + LogReserves.writeSizeBytesMax <= log.reservedEnd
+    }
+
+    /// Frees the reserve of a segment that nobody writes any more.
+    static func release(_ path: String) {
+        var status = stat()
+        guard stat(path, &status) == 0, status.st_blocks * 512 > status.st_size + 8_192 else {
+            return
+        }
+        truncate(path, status.st_size)
+    }
+
+    /// Returns whether the disk takes more.
+    private func extend(_ log: inout Log, _ path: String, from size: UInt64) -> Bool {
+        let file = open(path, O_WRONLY | O_CLOEXEC)
+        guard file >= 0 else { return true }
+        defer { close(file) }
+        for length in [sizeBytes, LogReserves.writeSizeBytesMax] {
+            if magpie_preallocate(file, size, length) == 0 {
+                log.reservedEnd = max(log.reservedEnd, size + length)
+                return true
+            }
+            // Where nothing can be reserved, the file system's own figure must do.
+            guard errno == ENOSPC || errno == EDQUOT else {
+                return DiskSpace(of: path)?.isFull != true || !DiskSpace.isMissing(beside: path)
+            }
+        }
+        return false
+    }
+}
+
+extension stat {
+    fileprivate var changedNanoseconds: Int64 {
+        Int64(st_mtim.tv_sec) * 1_000_000_000 + Int64(st_mtim.tv_nsec)
+    }
+}
