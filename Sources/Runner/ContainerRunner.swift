@@ -38,6 +38,7 @@ package final class ContainerRunner: @unchecked Sendable {
     /// Held while devices are checked and claimed; taken before `lock`.
     let deviceLock = NSLock()
     var watcher: ContainerWatcher?
+    var resourceWatch: ResourceWatch?
 
     /// What is known about a container that has not been removed.
     struct Entry {
@@ -66,6 +67,7 @@ package final class ContainerRunner: @unchecked Sendable {
     var lastSessionNumber = UInt64.random(in: 0..<1 << 30)
     let logChanges = LogChanges()
     let retainedLogs = RetainedLogs()
+    let logReserves: LogReserves
     /// The layers that an earlier life has left.
     let trash: Trash
     /// Their removal.
@@ -122,7 +124,9 @@ package final class ContainerRunner: @unchecked Sendable {
             blobs: store, folders: workFolders, limit: storing, dataDirectory: data)
         logPacker = LogPacker(blobs: store, limit: storing)
         endedLogs = EndedLogs(configuration, packer: logPacker)
+        logReserves = LogReserves(segmentSizeBytes: configuration.logSegmentSizeBytesMax)
         try startWatching()
+        resourceWatch = makeResourceWatch()
         startRotating()
         startExpiring()
     }
@@ -232,6 +236,7 @@ package final class ContainerRunner: @unchecked Sendable {
         rotationTimer?.cancel()
         expiryTimer?.cancel()
         watcher?.stop()
+        resourceWatch?.stop()
         endAllCalls()
         tell.finish()
         logChanges.releaseAll()

@@ -28,8 +28,11 @@ package struct RunnerConfiguration: Sendable {
     package var capabilitiesAllowed: [String] = []
     /// Whether tasks may have the node's own network.
     package var allowsHostNetwork = false
-    /// The CPU and memory that all tasks may use together; `nil` for no bound but the machine's.
+    /// The CPU and memory that all tasks may use together; with `nil`, only the machine bounds these,
+    /// the disk and the processes.
     package var capacity: Resources?
+    /// How many processes and threads all tasks may have; `nil` for a share of the machine's.
+    var processCountMax: UInt64?
     /// The devices that containers can be given.
     package var devices = DeviceInventory()
     /// The node's name, shown to tasks.
@@ -60,6 +63,8 @@ package struct RunnerConfiguration: Sendable {
     static let chunkLogSizeBytesMax: UInt64 = 1 << 30
     /// The smallest bound that an operator can set for a log, in bytes.
     package static let logSizeBytesMin: UInt64 = 256 << 10
+    /// How much more than usual a log holds for a reader that may never come, in bytes.
+    static let logAwaitedSizeBytesMax: UInt64 = 16 << 20
     /// How much of the disk must be free for logs that are larger than usual, in bytes: several times
     /// what is left of a disk that a node calls full.
     static let logRoomBytesMin: UInt64 = 256 << 20

@@ -36,9 +36,32 @@ struct DefaultResourceTests {
         return id
     }
 
-    private func sharedLimit(_ bench: RunnerBench) -> UInt64? {
-        bench.runner.cgroups.memoryLimit(of: bench.runner.configuration.sharedGroup)
+    /// Waits until the kernel's limit leaves the shared cgroup about so much, and its headroom.
+    private func expectShared(_ mebibytes: UInt64, _ bench: RunnerBench) async throws {
+        let wanted = (mebibytes << 20) + bench.runner.tasks.headroomBytes
+        let (below, above): (UInt64, UInt64) = (24 << 20, 16 << 20)
+        try await bench.eventually("the shared limit is \(mebibytes) MiB") {
+            let limit = bench.runner.cgroups.memoryLimit(of: bench.runner.configuration.sharedGroup)
+            return (wanted - below...wanted + above).contains(limit ?? 0)
+        }
     }
+
+    private func expectUnharmed(_ ids: ContainerID..., on bench: RunnerBench) async throws {
+        for id in ids {
+            bench.runner.perform(id, .signal(SIGTERM))
+            #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 3)))
+        }
+    }
+
+    /// A task that says "full" at once, and fills its memory when it gets SIGUSR1.
+    private func growing(to mebibytes: Int, named: UInt64? = nil) -> TaskSpec {
+        var spec = holding(1, named: named)
+        let growth = "vec($y, (\(mebibytes) << 20) - 1, 8) = 1; print qq(grown\\n); sleep 1000"
+        spec.command[2] = "$SIG{USR1} = sub { \(growth) }; " + spec.command[2]
+        return spec
+    }
+
+    private static let killed = ContainerEvent.exited(ExitStatus(code: 137, wasOutOfMemory: true))
 
     private func measure(_ bench: RunnerBench) async -> [MeasuredUse] {
         await awaitCallback { done in bench.runner.measureAll { done($0) } } ?? []
@@ -51,7 +74,7 @@ struct DefaultResourceTests {
             #expect(cgroups.cpuLimit(of: group) == nil)
             #expect(cgroups.pidsLimit(of: group) == 4_096)
             #expect(cgroups.memoryLimit(of: group) ?? .max > 1 << 50)
-            #expect(sharedLimit(bench) == 400 << 20)
+            try await expectShared(400, bench)
             let hasMoreCores = sysconf(Int32(_SC_NPROCESSORS_ONLN)) > 1
             let nodeLimit = cgroups.cpuLimit(of: bench.runner.configuration.nodeGroup)
             #expect(nodeLimit == (hasMoreCores ? 1_000 : nil))
@@ -81,8 +104,8 @@ struct DefaultResourceTests {
         try await onSmallNode { bench in
             let named = try await start(holding(100, named: 160), on: bench)
             let bystander = try await start(holding(8), on: bench)
-            #expect(sharedLimit(bench) == 240 << 20)
-            let hog = try await bench.finish(bench.newID(), holding(300))
+            try await expectShared(300, bench)
+            let hog = try await bench.finish(bench.newID(), holding(330))
             #expect(hog == .exited(ExitStatus(code: 137, wasOutOfMemory: true)))
             for id in [bystander, named] {
                 bench.runner.perform(id, .signal(SIGTERM))
@@ -101,12 +124,12 @@ struct DefaultResourceTests {
                 throw RunnerBench.Timeout(description: "the task must be declined")
             }
             try await bench.leavesNothing(late)
-            #expect(sharedLimit(bench) == 400 << 20)
-            let small = try await start(holding(1, named: 100), on: bench)
-            #expect(sharedLimit(bench) == 300 << 20)
+            try await expectShared(400, bench)
+            let small = try await start(holding(80, named: 100), on: bench)
+            try await expectShared(320, bench)
             bench.runner.perform(small, .kill)
             _ = try await bench.end(of: small)
-            #expect(sharedLimit(bench) == 400 << 20)
+            try await expectShared(400, bench)
             bench.runner.perform(large, .signal(SIGTERM))
             #expect(try await bench.end(of: large) == .exited(ExitStatus(code: 3)))
         }
@@ -114,16 +137,117 @@ struct DefaultResourceTests {
 
     @Test func `reservations of an earlier daemon's tasks still count`() async throws {
         try await onSmallNode { bench in
-            let named = try await start(holding(1, named: 160), on: bench)
+            let named = try await start(holding(120, named: 160), on: bench)
             _ = try await start(holding(1), on: bench)
             bench.runner.shutdown()
             try bench.restart()
             #expect(bench.runner.recover().map(\.state) == [.started, .started])
             _ = try await start(holding(1, named: 40), on: bench)
-            #expect(sharedLimit(bench) == 200 << 20)
+            try await expectShared(280, bench)
             bench.runner.perform(named, .kill)
             _ = try await bench.end(of: named)
-            #expect(sharedLimit(bench) == 360 << 20)
+            try await expectShared(400, bench)
+        }
+    }
+
+    @Test(arguments: [
+        "for i in 1 2 3 4 5 6 7 8 9; do perl -e 'vec($x, 35 << 20, 8) = 1; sleep 1000' & done; wait",
+        "head -c 1G /dev/zero >/scratch/big; sleep 1000",
+    ])
+    func `the task that uses most fails, not the largest process`(script: String) async throws {
+        try await onSmallNode { bench in
+            let steady = try await start(holding(120), on: bench)
+            var spec = TaskSpec.uncapped("sh", "-c", script)
+            spec.options.tmpfs = [TmpfsMount(target: "/scratch")]
+            let hog = bench.newID()
+            #expect(try await bench.finish(hog, spec) == Self.killed)
+            #expect(bench.killCause(of: hog) == .outOfMemory)
+            try await expectUnharmed(steady, on: bench)
+        }
+    }
+
+    @Test func `a reservation kills nothing until it is used, and then a default task gives way`()
+        async throws
+    {
+        try await onSmallNode { bench in
+            let plain = try await start(growing(to: 150), on: bench)
+            let named = try await start(growing(to: 300, named: 330), on: bench)
+            bench.runner.perform(plain, .signal(SIGUSR1))
+            try await bench.wrote(plain, "grown")
+            bench.runner.perform(named, .signal(SIGUSR1))
+            #expect(try await bench.end(of: plain) == Self.killed)
+            #expect(bench.killCause(of: plain) == .displaced)
+            #expect(try #require(bench.usage(of: plain)).memoryPeakBytes >= 150 << 20)
+            try await bench.wrote(named, "grown")
+            try await expectUnharmed(named, on: bench)
+            // A later daemon finds the same end.
+            bench.runner.shutdown()
+            try bench.restart()
+            let found = bench.runner.recover().first { $0.id == plain }
+            #expect(found?.state == Self.killed && found?.endCause == .displaced)
+        }
+    }
+
+    @Test func `without a daemon the kernel ends a hog, and spares a reservation`() async throws {
+        try await onSmallNode { bench in
+            let named = try await start(holding(200, named: 250), on: bench)
+            let hog = try await start(growing(to: 1_000), on: bench)
+            bench.runner.resourceWatch?.stop()
+            bench.runner.perform(hog, .signal(SIGUSR1))
+            #expect(try await bench.end(of: hog) == Self.killed)
+            try await expectUnharmed(named, on: bench)
+        }
+    }
+
+    @Test func `a member that fills the shared memory fails alone`() async throws {
+        try await onSmallNode { bench in
+            let hog = "perl -e 'vec($x, 430 << 20, 8) = 1; sleep 1000'"
+            let (id, spec) = (bench.newID(), try bench.chunk(scripts: hog, hog, "true"))
+            #expect(try await bench.finish(id, spec) == .exited(ExitStatus(code: 1)))
+            let expected = ["137 outOfMemory |", "137 outOfMemory |", "0 exited |"]
+            #expect(await bench.transcript(id, spec).results == expected)
+        }
+    }
+
+    /// In MiB, on a node with 1,000.
+    @Test(
+        arguments: [
+            ([900, 1_050, 0, 0], EndCause.outOfMemory), ([700, 710, 300, 300], .outOfMemory),
+            ([200, 210, 800, 800], .displaced), ([700, 710, 300, 0], .displaced),
+            ([980, 990, 20, 0], .outOfMemory),
+        ] as [([UInt64], EndCause)])
+    func `only a reservation excuses the largest task`(uses: [UInt64], cause: EndCause) {
+        let found = MemoryWatch.cause(
+            forUsing: uses[0], ofShared: uses[1], named: uses[2], namedAtStart: uses[3],
+            capacity: 1_000)
+        #expect(found == cause)
+    }
+
+    @Test func `tasks cannot use up the node's process IDs, alone or together`() async throws {
+        try await RunnerBench.run {
+            $0.capacity = Self.capacity
+            $0.processCountMax = 200
+        } _: { bench in
+            func forking(_ count: Int) -> TaskSpec {
+                var spec = TaskSpec.uncapped(
+                    "perl", "-e",
+                    "$| = 1; $SIG{TERM} = sub { exit 3 }; for (1..\(count)) { $p = fork; "
+                        + "last unless defined $p; sleep 1000 unless $p } print qq(full\\n); sleep 1000"
+                )
+                spec.unnamedLimits.remove(.pids)
+                spec.pidsMax = 1_000_000
+                return spec
+            }
+            let bomb = try await start(forking(1_000), on: bench)
+            let cgroups = bench.runner.cgroups
+            #expect(cgroups.processCount(of: bench.paths(bomb).group) == 100)
+            #expect(cgroups.pidsLimit(of: bench.group) == 200)
+            #expect(bench.notes(of: bomb).first?.contains("--pids is lowered to 100") == true)
+            try await bench.wrote(bomb, "magpie: --pids is lowered to 100")
+            let other = try await start(forking(85), on: bench)
+            #expect(try await bench.end(of: bomb) == .exited(ExitStatus(code: 137)))
+            #expect(bench.killCause(of: bomb) == .tooManyProcesses)
+            try await expectUnharmed(other, on: bench)
         }
     }
 

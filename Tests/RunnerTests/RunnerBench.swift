@@ -82,6 +82,7 @@ final class RunnerBench: @unchecked Sendable {
     func restart() throws {
         // Who is dead sees to nothing any more.
         runner.watcher?.stop()
+        runner.resourceWatch?.stop()
         runner = try RunnerBench.runner(folder, settings)
         runner.arm(until: Instant(nanoseconds: magpie_boottime()) + .seconds(600))
         lock.withLock { seen = [:] }
@@ -167,6 +168,12 @@ final class RunnerBench: @unchecked Sendable {
         return nil
     }
 
+    /// Why the runner killed a container, if it did.
+    func killCause(of id: ContainerID) -> EndCause? {
+        for case .killed(let cause) in lock.withLock({ seen[id] ?? [] }) { return cause }
+        return nil
+    }
+
     /// What was to be noted about a container.
     func notes(of id: ContainerID) -> [String] {
         lock.withLock { seen[id] ?? [] }.compactMap {
@@ -223,7 +230,7 @@ extension ContainerEvent {
 
     var isEnd: Bool {
         switch self {
-        case .created, .started, .noted, .used, .stopped: false
+        case .created, .started, .noted, .used, .stopped, .killed: false
         case .exited, .failed, .vanished, .declined: true
         }
     }

@@ -8,11 +8,16 @@ package import Model
 package final class TreeWriter: BlobSink, @unchecked Sendable {
     /// Where a tree comes from.
     package enum Purpose: Sendable {
-        /// From a task on this node. It has no other copy, so only a full disk refuses it.
+        /// From a task on this node. It has no other copy, so it is subject to no budget, and may use a
+        /// little of the disk's reserve.
         case outputs
         /// From a client or a peer. It is verified, and subject to the budget and the disk's reserve.
         case transfer
     }
+
+    /// How large outputs may be that go into the disk's reserve, in bytes; larger ones would fill the
+    /// disk for all other tasks.
+    private static let smallSizeBytesMax: UInt64 = 8 << 20
 
     private let store: BlobStore
     private let purpose: Purpose
@@ -68,16 +73,20 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         try BlobStore.checkSize(sizeBytes, of: digest)
         try store.load()
         pin(digest)
+        let diskBytes = BlobDirectory.diskBytes(for: sizeBytes)
+        let totalBytes = lock.withLock { () -> UInt64 in
+            writtenBytes += diskBytes
+            return writtenBytes
+        }
         if purpose == .transfer {
-            let diskBytes = BlobDirectory.diskBytes(for: sizeBytes)
-            let totalBytes = lock.withLock { () -> UInt64 in
-                writtenBytes += diskBytes
-                return writtenBytes
-            }
             try noteRefusal { () throws(BlobError) in
                 try store.space.checkFits(treeDiskBytes: totalBytes)
                 try store.space.admit(diskBytes)
             }
+        } else if totalBytes > TreeWriter.smallSizeBytesMax,
+            let error = store.space.diskShortage(for: diskBytes)
+        {
+            throw error
         }
         return try IncomingBlob(digest, in: store, verifies: purpose == .transfer)
     }

@@ -80,6 +80,9 @@ struct ContainerPaths: Sendable {
     /// The number of the signal with which the image asks its program to end, if it names one.
     var stopSignalFile: String { "\(bundle)/stop-signal" }
 
+    /// Why the node was about to end the container, if it was.
+    var endCause: EndCause? { Files.text(endCauseFile).flatMap { EndCause(rawValue: $0) } }
+
     /// How many members share the log; `nil` for the log of one program.
     var memberCount: Int? {
         Files.text(memberCountMark).flatMap { Int($0) }.flatMap {

@@ -22,6 +22,8 @@ extension ContainerRunner {
             try Files.write([], to: paths.startedMark)
             meter.begin(id, at: .now)
             update(id) { $0.isStarted = true }
+            resourceWatch?.begin(paths)
+            reserveLog(of: id)
             let result = try Spawner.run(
                 runtime.path, runtimeOptions + ["start", "\(id)"], witness: witness)
             // A short program, and its namespace, may be gone before the runtime has come to its own end.
@@ -98,10 +100,19 @@ extension ContainerRunner {
         guard let code = Files.text(paths.exitFile).flatMap({ Int32($0) }) else { return }
         // What the program started in the background ends with it.
         endAll(paths)
-        let isOutOfMemory = ranOutOfMemory(paths, code: code)
-        if let usage = usage(of: paths) { tell.yield((id, .used(usage))) }
+        closeLog(paths)
+        let verdict = settleVerdict(on: paths, code: code)
+        let isOutOfMemory = verdict?.cause.isLackOfMemory ?? ranOutOfMemory(paths, code: code)
+        if var usage = usage(of: paths) {
+            // The task waits for this much; the kernel's peak includes cache.
+            if verdict?.cause == .displaced, let bytes = verdict?.memoryBytes {
+                usage.memoryPeakBytes = bytes
+            }
+            tell.yield((id, .used(usage)))
+        }
+        if let verdict { tell.yield((id, .killed(because: verdict.cause))) }
         if let time = Files.written(paths.exitFile) { tell.yield((id, .stopped(at: time))) }
-        if code == 137, !isOutOfMemory, hasLostGuard(id) {
+        if code == 137, !isOutOfMemory, verdict == nil, hasLostGuard(id) {
             return end(id, .vanished(ContainerRunner.guardDied))
         }
         end(id, .exited(ExitStatus(code: code, wasOutOfMemory: isOutOfMemory)))
@@ -138,7 +149,13 @@ extension ContainerRunner {
             let isUnwritten =
                 entry.isStarted && !hasLostGuard(id) && DiskSpace.isMissing(beside: paths.exitFile)
             destroy(paths)
-            if isUnwritten { return fail(id, ContainerRunner.endUnwritten) }
+            if isUnwritten {
+                closeLog(paths)
+                if let verdict = settleVerdict(on: paths, code: 128 + SIGKILL) {
+                    tell.yield((id, .killed(because: verdict.cause)))
+                }
+                return fail(id, ContainerRunner.endUnwritten)
+            }
             end(id, .vanished(ContainerRunner.monitorDied))
         }
     }
@@ -187,6 +204,8 @@ extension ContainerRunner {
     func end(_ id: ContainerID, _ event: ContainerEvent) {
         cleanDevices(of: id)
         update(id) { $0.hasEnded = true }
+        resourceWatch?.end(id)
+        logReserves.end(id)
         tasks.release(id)
         let paths = ContainerPaths(id, configuration)
         if Files.isDirectory(paths.log) { try? Files.write([], to: paths.endedMark) }
@@ -231,8 +250,11 @@ extension ContainerRunner {
         let isAway = rename(paths.bundle, paths.removedBundle) == 0
         Files.remove(isAway ? paths.removedBundle : paths.bundle)
         workFolders.change(id) { Files.remove(paths.layer) }
+        LogReserves.release("\(paths.log)/log")
         Files.remove(paths.exitFile)
         watcher?.forget(id)
+        resourceWatch?.end(id)
+        logReserves.end(id)
         tasks.release(id)
         hostRoot.release(id)
         forget(id)

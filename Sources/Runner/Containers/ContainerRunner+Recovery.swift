@@ -15,8 +15,7 @@ extension ContainerRunner {
         let names = Files.names(in: "\(configuration.runDirectory)/bundles")
         return names.compactMap { name in
             guard let id = ContainerID(name), var found = adopt(id) else { return nil }
-            let cause = Files.text(ContainerPaths(id, configuration).endCauseFile)
-            found.endCause = cause.flatMap { EndCause(rawValue: $0) }
+            found.endCause = ContainerPaths(id, configuration).endCause
             found.devices = adoptDevices(of: id)
             return found
         }
@@ -62,6 +61,8 @@ extension ContainerRunner {
             $0.guardLife = life
         }
         tasks.adopt(paths)
+        resourceWatch?.begin(paths, isAdopted: true)
+        reserveLog(of: id)
         hostRoot.adopt(id)
         watcher?.watch(id, log: paths.log, monitor: monitor)
         endEarlierCalls(in: paths)
@@ -106,8 +107,11 @@ extension ContainerRunner {
         }
         // The guard would have done it, but may have died before the program.
         endAll(paths)
+        if !Files.exists(paths.endedMark) { closeLog(paths) }
         if Files.isDirectory(paths.log) { try? Files.write([], to: paths.endedMark) }
-        let isOutOfMemory = ranOutOfMemory(paths, code: code)
+        let isOutOfMemory =
+            code == 137 && paths.endCause?.isLackOfMemory == true
+            || ranOutOfMemory(paths, code: code)
         let hasLostGuard =
             code == 137 && !isOutOfMemory && isLeaseBound(paths) && guardian.wasKilled
         let status = ExitStatus(code: code, wasOutOfMemory: isOutOfMemory)

@@ -15,13 +15,40 @@ extension Cgroups {
         text(group, "cpu", v1: "cpu.shares", v2: "cpu.weight").flatMap { UInt64($0) }
     }
 
+    /// All memory of a group, cache included, in bytes.
+    func chargedMemory(of group: String) -> UInt64? {
+        text(group, "memory", v1: "memory.usage_in_bytes", v2: "memory.current")
+            .flatMap { UInt64($0) }
+    }
+
     /// The memory of a group that the kernel cannot reclaim by dropping cache, in bytes.
     func workingMemory(of group: String) -> UInt64? {
+        memoryParts(of: group).map { $0.anonymous &+ $0.shared }
+    }
+
+    /// The two parts of that: what processes hold, and what is in tmpfs or other shared memory.
+    func memoryParts(of group: String) -> (anonymous: UInt64, shared: UInt64)? {
         guard let lines = text(group, "memory", v1: "memory.stat", v2: "memory.stat") else {
             return nil
         }
-        return (isUnified ? ["anon", "shmem"] : ["total_rss", "total_shmem"])
-            .reduce(0) { $0 &+ (Cgroups.number($1, in: lines) ?? 0) }
+        return (
+            Cgroups.number(isUnified ? "anon" : "total_rss", in: lines) ?? 0,
+            Cgroups.number(isUnified ? "shmem" : "total_shmem", in: lines) ?? 0
+        )
+    }
+
+    /// How many processes and threads a group has.
+    func processCount(of group: String) -> UInt64? {
+        text(group, "pids", v1: "pids.current", v2: "pids.current").flatMap { UInt64($0) }
+    }
+
+    func setPidsLimit(_ count: UInt64, of group: String) {
+        set(group, "pids", "pids.max", to: "\(count)")
+    }
+
+    /// Has the kernel kill all of a group when it kills one process for memory; v1 cannot.
+    func killAsOne(_ group: String) {
+        if isUnified { set(group, "memory", "memory.oom.group", to: "1") }
     }
 
     func setCPUWeight(_ weight: UInt64, of group: String) {

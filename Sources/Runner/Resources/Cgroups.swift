@@ -93,15 +93,13 @@ struct Cgroups: Sendable {
     func sample(of group: String) -> UsageSample? {
         guard let cpu = cpuMicroseconds(of: group) else { return nil }
         let peak = text(group, "memory", v1: "memory.max_usage_in_bytes", v2: "memory.peak")
-        let memory = text(group, "memory", v1: "memory.usage_in_bytes", v2: "memory.current")
-        let count = text(group, "pids", v1: "pids.current", v2: "pids.current")
         let (read, written) = bytesMoved(by: group)
         let usage = ResourceUsage(
             cpuMicroseconds: cpu, memoryPeakBytes: peak.flatMap { UInt64($0) } ?? 0,
             readBytes: read, writtenBytes: written)
         return UsageSample(
-            usage: usage, memoryBytes: memory.flatMap { UInt64($0) } ?? 0,
-            processCount: count.flatMap { UInt32($0) } ?? 0)
+            usage: usage, memoryBytes: chargedMemory(of: group) ?? 0,
+            processCount: UInt32(clamping: processCount(of: group) ?? 0))
     }
 
     /// How many processes of a group the kernel has killed for lack of memory.
@@ -140,9 +138,9 @@ struct Cgroups: Sendable {
     }
 
     static func number(_ name: String, in lines: String) -> UInt64? {
-        for line in lines.split(separator: "\n") {
-            let words = line.split(separator: " ")
-            if words.count == 2, words[0] == name { return UInt64(words[1]) }
+        let start = "\(name) ".utf8
+        for line in lines.utf8.split(separator: UInt8(ascii: "\n")) where line.starts(with: start) {
+            return UInt64(String(decoding: line.dropFirst(start.count), as: UTF8.self))
         }
         return nil
     }

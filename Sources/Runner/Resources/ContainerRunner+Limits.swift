@@ -5,10 +5,14 @@ import Model
 extension ContainerRunner {
     /// Refuses a container whose limits don't hold, or says so when its task takes that.
     ///
-    /// - Throws: `ContainerFailure`; `TaskPool.Failure.inUse` when the node has no room after all.
+    /// - Throws: `ContainerFailure`.
     func checkLimits(_ spec: TaskSpec, _ paths: ContainerPaths, _ notes: inout [String]) throws {
         tasks.limitCPU()
-        let missing = try unenforced(spec, paths)
+        let missing = unenforced(spec, paths)
+        if let note = resourceWatch?.processes.limit(paths.group, of: spec) {
+            notes.append(note)
+            if !spec.unnamedLimits.contains(.pids) { warn(note, in: paths) }
+        }
         guard !missing.isEmpty else { return }
         let list = missing.joined(separator: ", ")
         guard spec.options.isBestEffort || (!cgroups.isUsable && !spec.asksForLimits) else {
@@ -23,7 +27,7 @@ extension ContainerRunner {
     }
 
     /// The limits that the kernel does not enforce as they were asked for.
-    private func unenforced(_ spec: TaskSpec, _ paths: ContainerPaths) throws -> [String] {
+    private func unenforced(_ spec: TaskSpec, _ paths: ContainerPaths) -> [String] {
         let group = paths.group
         let page = UInt64(sysconf(Int32(_SC_PAGESIZE)))
         let memory = max(spec.resources.memoryBytes / page * page, page)
@@ -31,7 +35,9 @@ extension ContainerRunner {
         if spec.unnamedLimits.contains(.memory), cgroups.isUsable {
             do throws(TaskPool.Failure) {
                 try tasks.share(with: paths.id, group: group)
-            } catch .unsupported {
+                // A member of a chunk fails alone.
+                if spec.chunk?.hasSeveralMembers != true { cgroups.killAsOne(group) }
+            } catch {
                 missing.append("memory")
             }
         } else if !ContainerRunner.holds(cgroups.memoryLimit(of: group), memory) {

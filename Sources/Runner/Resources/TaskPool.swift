@@ -5,16 +5,28 @@ import Model
 /// Keeps all tasks of a node within its `--cpus` and `--memory`.
 ///
 /// The node's cgroup carries the CPU quota. Below it, each task that named its memory has its own
-/// cgroup, and all other tasks are in a shared one whose limit is the memory that nobody reserved.
+/// cgroup, and all other tasks are in a shared one, which may have what the former do not use. The
+/// kernel's limit on it lies a little above that, so that `MemoryWatch` picks the victim first.
 /// The runtime makes these cgroups; the pool sets their limits before a program starts.
 final class TaskPool: @unchecked Sendable {
     /// Why a limit on the shared cgroup could not be set.
     enum Failure: Error {
-        /// The tasks in it use more than the new limit.
-        case inUse
         /// The kernel has no such limit.
         case unsupported
     }
+
+    /// How the node's memory is divided at one moment, in bytes.
+    struct Division {
+        /// What the tasks that named their memory use.
+        var namedUse: UInt64
+        /// What the shared cgroup uses.
+        var sharedUse: UInt64
+        /// What it may use.
+        var sharedAllowance: UInt64
+    }
+
+    /// How far the kernel's limit lies above what the shared cgroup may use, in bytes.
+    let headroomBytes: UInt64
 
     private let cgroups: Cgroups
     private let capacity: Resources?
@@ -25,30 +37,34 @@ final class TaskPool: @unchecked Sendable {
     private var reserved: [ContainerID: UInt64] = [:]
     /// The CPU weight of each task in the shared cgroup.
     private var weights: [ContainerID: UInt64] = [:]
+    /// Whether the kernel has taken the shared limit.
+    private var isLimited = false
 
     init(_ configuration: RunnerConfiguration, cgroups: Cgroups) {
         self.cgroups = cgroups
         capacity = cgroups.isUsable ? configuration.capacity : nil
+        headroomBytes = max(128 << 20, (capacity?.memoryBytes ?? 0) / 8)
         nodeGroup = configuration.nodeGroup
         sharedGroup = configuration.sharedGroup
         // On v1, a lower quota from an earlier daemon would make the kernel refuse a task's own.
         limitCPU()
     }
 
-    /// Takes memory out of the shared limit for a task that named it.
+    /// Sets memory aside for a task that named it.
     ///
-    /// - Returns: Whether there was room; nothing is changed otherwise.
+    /// - Returns: Whether no other task uses it now; nothing is changed otherwise.
     func reserve(_ bytes: UInt64, for container: ContainerID) -> Bool {
-        lock.withLock {
+        let (shared, allowance) = lock.withLock {
             reserved[container] = bytes
-            do throws(Failure) {
-                try limitSharedMemory()
-            } catch .inUse {
-                reserved[container] = nil
-                return false
-            } catch {}
-            return true
+            let left = reserved.values.reduce(capacity?.memoryBytes ?? 0) { $0 - min($0, $1) }
+            return (Array(weights.keys), self.allowance(of: left))
         }
+        guard capacity != nil, !shared.isEmpty,
+            cgroups.chargedMemory(of: sharedGroup) ?? 0 > allowance,
+            use(of: shared, below: sharedGroup) > allowance
+        else { return true }
+        lock.withLock { reserved[container] = nil }
+        return false
     }
 
     /// Adds a container that was just made in the shared cgroup.
@@ -57,7 +73,29 @@ final class TaskPool: @unchecked Sendable {
         defer { lock.unlock() }
         weights[container] = cgroups.cpuWeight(of: group) ?? 0
         weighSharedGroup()
-        try limitSharedMemory()
+        // From its start on, `rebalance` keeps the limit up to date.
+        guard weights.count == 1 || !isLimited else { return }
+        try limitSharedMemory(by: division(namedUse: 0, sharedUse: 0))
+    }
+
+    /// Whether a container is in the shared cgroup.
+    func isShared(_ container: ContainerID) -> Bool { lock.withLock { weights[container] != nil } }
+
+    /// Measures the node's memory, and moves the kernel's limit to match.
+    func rebalance() -> Division {
+        let (named, shared) = lock.withLock { (Array(reserved.keys), Array(weights.keys)) }
+        // With plenty left, figures that include cache will do, and no task need be measured.
+        let all = cgroups.chargedMemory(of: nodeGroup) ?? .max
+        let isAmple = all <= (capacity?.memoryBytes ?? 0) / 2
+        let sharedUse =
+            isAmple
+            ? cgroups.chargedMemory(of: sharedGroup) ?? 0 : use(of: shared, below: sharedGroup)
+        let namedUse = isAmple ? all - min(all, sharedUse) : use(of: named, below: nodeGroup)
+        return lock.withLock {
+            let division = self.division(namedUse: namedUse, sharedUse: sharedUse)
+            try? limitSharedMemory(by: division)
+            return division
+        }
     }
 
     /// Counts a running container of an earlier daemon, by the limits that the kernel has for it.
@@ -76,7 +114,7 @@ final class TaskPool: @unchecked Sendable {
     func release(_ container: ContainerID) {
         lock.withLock {
             if weights.removeValue(forKey: container) != nil { weighSharedGroup() }
-            if reserved.removeValue(forKey: container) != nil { try? limitSharedMemory() }
+            reserved[container] = nil
         }
     }
 
@@ -96,19 +134,40 @@ final class TaskPool: @unchecked Sendable {
         cgroups.setCPUWeight(weights.values.reduce(0, &+), of: sharedGroup)
     }
 
-    private func limitSharedMemory() throws(Failure) {
-        // An empty group needs no limit, and lowering it would only drop useful cache.
-        guard let capacity, !weights.isEmpty else { return }
-        let left = reserved.values.reduce(capacity.memoryBytes) { $0 - min($0, $1) }
-        // More than is left only after a restart with a lower `--memory`.
+    /// What the shared cgroup may use of the memory that is left: at least its tasks' reservations.
+    ///
+    /// That is more than is left only after a restart with a lower `--memory`.
+    private func allowance(of left: UInt64) -> UInt64 {
         let floor = UInt64(weights.count) * Resources.defaultRequest.memoryBytes
-        let page = UInt64(sysconf(Int32(_SC_PAGESIZE)))
-        let limit = max(left, min(floor, capacity.memoryBytes)) / page * page
+        return max(left, min(floor, capacity?.memoryBytes ?? 0))
+    }
+
+    /// The working memory of containers, one by one: that of the group above may be seconds old.
+    private func use(of containers: [ContainerID], below group: String) -> UInt64 {
+        containers.reduce(0) { $0 &+ (cgroups.workingMemory(of: "\(group)/\($1)") ?? 0) }
+    }
+
+    private func division(namedUse: UInt64, sharedUse: UInt64) -> Division {
+        let total = capacity?.memoryBytes ?? 0
+        let namedUse = min(namedUse, reserved.values.reduce(0, &+))
+        return Division(
+            namedUse: namedUse, sharedUse: sharedUse,
+            sharedAllowance: allowance(of: total - min(total, namedUse)))
+    }
+
+    private func limitSharedMemory(by division: Division) throws(Failure) {
+        // An empty group needs no limit, and lowering it would only drop useful cache.
+        guard capacity != nil, !weights.isEmpty else { return }
         let current = cgroups.memoryLimit(of: sharedGroup) ?? .max
-        guard limit != current else { return }
-        // v1 refuses a limit below the use, but v2 would kill a task to meet it.
-        if limit < current, cgroups.workingMemory(of: sharedGroup) ?? 0 > limit { throw .inUse }
-        let status = cgroups.setMemoryLimit(limit, of: sharedGroup, from: current)
-        guard status == 0 else { throw status == EBUSY ? .inUse : .unsupported }
+        // v1 refuses a limit below the use, but v2 would kill a process to meet it.
+        let limit = max(
+            division.sharedAllowance + headroomBytes,
+            min(current, division.sharedUse + headroomBytes))
+        if max(limit, current) - min(limit, current) > headroomBytes / 8 {
+            let page = UInt64(sysconf(Int32(_SC_PAGESIZE)))
+            let status = cgroups.setMemoryLimit(limit / page * page, of: sharedGroup, from: current)
+            guard status == 0 || status == EBUSY else { throw .unsupported }
+        }
+        isLimited = true
     }
 }

@@ -8,6 +8,8 @@ package struct DiskSpace: Sendable {
     let totalSizeBytes: UInt64
     /// How many files can still be made; `nil` where nobody counts them.
     let fileCount: UInt64?
+    /// How many files the file system can hold; 0 where nobody counts them.
+    let totalFileCount: UInt64
     /// Whether nothing can be changed there, as after an error that ext4 has met.
     let isReadOnly: Bool
 
@@ -30,6 +32,7 @@ package struct DiskSpace: Sendable {
         totalSizeBytes = UInt64(status.f_blocks) * UInt64(status.f_frsize)
         // btrfs and others have no fixed number of files, and say 0.
         fileCount = status.f_files == 0 ? nil : UInt64(status.f_favail)
+        totalFileCount = UInt64(status.f_files)
         isReadOnly = UInt64(status.f_flag) & UInt64(ST_RDONLY) != 0
     }
 

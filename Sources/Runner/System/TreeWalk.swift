@@ -3,13 +3,15 @@ import Glibc
 /// Goes through a tree of files, each directory after all that is in it.
 ///
 /// Each step names one thing in the directory that is open: no name is too strange for that, and no
-/// tree too deep. Directories that were shut are opened. Links are never followed.
+/// tree too deep. Links are never followed.
 struct TreeWalk: ~Copyable {
     /// One thing in `directory`, which may be removed now.
     struct Step {
         let name: [UInt8]
-        let inode: UInt64
-        let isDirectory: Bool
+        let status: stat
+
+        var inode: UInt64 { UInt64(status.st_ino) }
+        var isDirectory: Bool { status.st_mode & S_IFMT == S_IFDIR }
     }
 
     private struct Level {
@@ -24,9 +26,11 @@ struct TreeWalk: ~Copyable {
     /// The directory in which the last step's name stands.
     private(set) var directory: Int32 = AT_FDCWD
     private var levels: [Level]
+    private let opensDirectories: Bool
 
-    /// A walk that ends with what is at `path`.
-    init(_ path: [UInt8]) {
+    /// A walk that ends with what is at `path`; with `opensDirectories` it changes the mode of shut ones.
+    init(_ path: [UInt8], opensDirectories: Bool = true) {
+        self.opensDirectories = opensDirectories
         levels = [Level(status: nil, name: [], left: [path])]
     }
 
@@ -43,18 +47,14 @@ struct TreeWalk: ~Copyable {
                 fstatat(directory, $0, &status, AT_SYMLINK_NOFOLLOW)
             }
             guard found == 0 else { continue }
-            guard status.st_mode & S_IFMT == S_IFDIR else {
-                return Step(name: name, inode: UInt64(status.st_ino), isDirectory: false)
-            }
-            guard enter(name, status) else {
-                return Step(name: name, inode: UInt64(status.st_ino), isDirectory: true)
-            }
+            let step = Step(name: name, status: status)
+            guard step.isDirectory, enter(name, status) else { return step }
         }
         return nil
     }
 
     private mutating func enter(_ name: [UInt8], _ status: stat) -> Bool {
-        if status.st_mode & 0o700 != 0o700 {
+        if opensDirectories, status.st_mode & 0o700 != 0o700 {
             _ = Tree.withPath(name) { fchmodat(directory, $0, 0o700, 0) }
         }
         let flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC
@@ -83,7 +83,7 @@ struct TreeWalk: ~Copyable {
         } else {
             move(to: AT_FDCWD)
         }
-        return Step(name: level.name, inode: UInt64(status.st_ino), isDirectory: true)
+        return Step(name: level.name, status: status)
     }
 
     private mutating func move(to next: Int32) {

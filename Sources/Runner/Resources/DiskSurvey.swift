@@ -1,0 +1,94 @@
+import CShims
+import Glibc
+import Model
+
+/// Adds up what one running container has written to the node's disk, a slice at a time.
+///
+/// That is its writable layer, its log, what it has made or changed in `/work`, and deleted files
+/// that it holds open.
+final class DiskSurvey {
+    /// An amount of a disk.
+    struct Use {
+        var bytes: UInt64 = 0
+        var inodes: UInt64 = 0
+    }
+
+    /// The places that a user may want to keep.
+    enum Place { case log, work }
+
+    /// How many files one step looks at.
+    private static let sliceCount = 1_024
+
+    /// What was found so far.
+    private(set) var total = Use()
+    /// The parts of that in those places.
+    private(set) var parts: [Place: Use] = [:]
+    private(set) var isDone = false
+
+    private let paths: ContainerPaths
+    /// Files in `/work` that are older are inputs.
+    private let startedMilliseconds: Int64
+    private var folders: [String]
+    private var walk: TreeWalk
+    private var place: Place? = .log
+    private var processes: [pid_t]
+    private var deleted: Set<[UInt64]> = []
+
+    init(_ paths: ContainerPaths, processes: [pid_t]) {
+        self.paths = paths
+        self.processes = processes
+        startedMilliseconds = Files.written(paths.startedMark)?.milliseconds ?? 0
+        walk = TreeWalk(Array(paths.log.utf8), opensDirectories: false)
+        // overlayfs builds the copy of a file that is about to be changed in `work`.
+        folders = [paths.work.root, "\(paths.layer)/work", "\(paths.layer)/upper"]
+    }
+
+    /// Looks at some more files.
+    func advance() {
+        var left = DiskSurvey.sliceCount
+        while left > 0, let process = processes.popLast() { left -= addDeleted(of: process) }
+        while left > 0, !isDone {
+            left -= 1
+            if let step = walk.next() {
+                add(step)
+            } else if let folder = folders.popLast() {
+                walk = TreeWalk(Array(folder.utf8), opensDirectories: false)
+                place = folders.isEmpty ? .work : nil
+            } else {
+                isDone = true
+            }
+        }
+    }
+
+    private func add(_ step: TreeWalk.Step) {
+        let changed = step.status.st_ctim
+        let milliseconds = Int64(changed.tv_sec) * 1_000 + Int64(changed.tv_nsec) / 1_000_000
+        guard place != .work || milliseconds >= startedMilliseconds else { return }
+        let links = step.isDirectory ? 1 : max(1, UInt64(step.status.st_nlink))
+        let bytes = UInt64(step.status.st_blocks) * 512 / links
+        total = Use(bytes: total.bytes + bytes, inodes: total.inodes + 1)
+        guard let place else { return }
+        parts[place, default: Use()].bytes += bytes
+        parts[place, default: Use()].inodes += 1
+    }
+
+    /// Adds the deleted files that a process has open or mapped; returns how much work that was.
+    private func addDeleted(of process: pid_t) -> Int {
+        var layer = stat()
+        guard stat(paths.layer, &layer) == 0 else { return 1 }
+        let links = ["fd", "map_files"].flatMap { kind in
+            Files.names(in: "/proc/\(process)/\(kind)").map { "/proc/\(process)/\(kind)/\($0)" }
+        }
+        // The name first: asking a network volume that is down for more would hang.
+        for link in links where Files.linkTarget(link)?.hasSuffix(" (deleted)") == true {
+            var status = stat()
+            guard stat(link, &status) == 0, status.st_nlink == 0,
+                status.st_dev == layer.st_dev || magpie_is_on_overlay(link) != 0,
+                deleted.insert([UInt64(status.st_dev), UInt64(status.st_ino)]).inserted
+            else { continue }
+            total = Use(
+                bytes: total.bytes + UInt64(status.st_blocks) * 512, inodes: total.inodes + 1)
+        }
+        return 1 + links.count
+    }
+}

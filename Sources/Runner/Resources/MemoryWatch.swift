@@ -1,0 +1,122 @@
+import Foundation
+import Glibc
+import Model
+import Synchronization
+
+/// Picks the task that must end when the memory of tasks without `--memory` runs out.
+///
+/// The kernel would pick the largest process, whoever's it is, and would overlook files in a tmpfs.
+/// Its limit still holds, a little higher, for when the daemon is down or too slow.
+final class MemoryWatch: Sendable {
+    /// Who must end.
+    struct Victim: Equatable {
+        var id: ContainerID
+        var cause: EndCause
+        var usedBytes: UInt64
+        /// Whether it is enough to end the member that a chunk runs.
+        var isMemberOnly = false
+    }
+
+    private struct Known {
+        /// What the tasks that named their memory used when this one was first seen, in bytes.
+        var namedUseAtStart: UInt64
+        /// When its member was told to end, and its processes then; until the member is gone.
+        var memberEnded: (time: ContinuousClock.Instant, processes: Set<pid_t>)?
+    }
+
+    /// How long the memory of a chunk's member may take to become free.
+    private static let memberEndTimeMax: Duration = .seconds(2)
+
+    /// Keeps the measuring of many tasks to a small share of one core.
+    private static let intervalPerTaskMin: Duration = .milliseconds(1)
+
+    private let pool: TaskPool
+    private let cgroups: Cgroups
+    private let capacityBytes: UInt64
+    /// How fast tasks can fill memory.
+    private let bytesPerSecondMax =
+        UInt64(min(max(ProcessInfo.processInfo.activeProcessorCount, 2), 8)) * (4 << 30)
+    private let known = Mutex<[ContainerID: Known]>([:])
+
+    init(_ pool: TaskPool, _ cgroups: Cgroups, capacityBytes: UInt64) {
+        self.pool = pool
+        self.cgroups = cgroups
+        self.capacityBytes = capacityBytes
+    }
+
+    /// Looks at the tasks of the shared cgroup.
+    func check(_ tasks: [ContainerID: ContainerPaths]) -> (victim: Victim?, next: Duration) {
+        let division = pool.rebalance()
+        let left = division.sharedAllowance - min(division.sharedAllowance, division.sharedUse)
+        let safe = Duration.lasting(
+            left + pool.headroomBytes / 2, at: bytesPerSecondMax, atMost: .seconds(1))
+        let next = max(safe, MemoryWatch.intervalPerTaskMin * tasks.count)
+        return known.withLock { known in
+            known = known.filter { tasks[$0.key] != nil }
+            for id in tasks.keys where known[id] == nil {
+                known[id] = Known(namedUseAtStart: division.namedUse)
+            }
+            return (left == 0 ? victim(among: tasks, division, &known) : nil, next)
+        }
+    }
+
+    /// Judges a task in which the kernel has killed a process: it gave way, if another uses more.
+    func bystander(_ paths: ContainerPaths, beside others: [ContainerPaths]) -> Victim? {
+        guard let used = cgroups.sample(of: paths.sharedGroup)?.usage.memoryPeakBytes,
+            used > 0,
+            others.contains(where: { cgroups.workingMemory(of: $0.sharedGroup) ?? 0 > used })
+        else { return nil }
+        return Victim(id: paths.id, cause: .displaced, usedBytes: used)
+    }
+
+    private func victim(
+        among tasks: [ContainerID: ContainerPaths], _ division: TaskPool.Division,
+        _ known: inout [ContainerID: Known]
+    ) -> Victim? {
+        var uses: [(id: ContainerID, bytes: UInt64, isInProcesses: Bool)] = []
+        for (id, paths) in tasks {
+            if let ended = known[id]?.memberEnded {
+                // `magpie-chunk` itself stays.
+                if ended.processes.intersection(cgroups.processes(in: paths.sharedGroup)).count <= 1
+                {
+                    known[id]?.memberEnded = nil
+                } else if .now - ended.time < MemoryWatch.memberEndTimeMax {
+                    continue
+                }
+            }
+            guard let parts = cgroups.memoryParts(of: paths.sharedGroup) else { continue }
+            uses.append((id, parts.anonymous + parts.shared, parts.anonymous > parts.shared))
+        }
+        // Without those that are dying already.
+        let total = uses.reduce(0) { $0 + $1.bytes }
+        guard total > division.sharedAllowance,
+            let largest = uses.max(by: { ($0.bytes, $0.id) < ($1.bytes, $1.id) }),
+            let history = known[largest.id]
+        else { return nil }
+        let cause = MemoryWatch.cause(
+            forUsing: largest.bytes, ofShared: total, named: division.namedUse,
+            namedAtStart: history.namedUseAtStart, capacity: capacityBytes)
+        var victim = Victim(id: largest.id, cause: cause, usedBytes: largest.bytes)
+        victim.isMemberOnly =
+            cause == .outOfMemory && largest.isInProcesses && history.memberEnded == nil
+            && tasks[largest.id]?.memberCount != nil
+        if victim.isMemberOnly, let group = tasks[largest.id]?.sharedGroup {
+            known[largest.id]?.memberEnded = (.now, Set(cgroups.processes(in: group)))
+        }
+        return victim
+    }
+
+    /// Whether the largest task of the shared cgroup fails, or gives way to reservations; all in bytes.
+    ///
+    /// It gives way if it would fit without them, and they either use more than it does, or have
+    /// grown into memory that it had. A little growth beside a runaway task does not excuse that.
+    static func cause(
+        forUsing used: UInt64, ofShared shared: UInt64, named: UInt64, namedAtStart: UInt64,
+        capacity: UInt64
+    ) -> EndCause {
+        guard shared <= capacity else { return .outOfMemory }
+        let growth = named - min(named, namedAtStart)
+        let wasOvertaken = shared + namedAtStart <= capacity && growth >= used / 8
+        return named > used || wasOvertaken ? .displaced : .outOfMemory
+    }
+}

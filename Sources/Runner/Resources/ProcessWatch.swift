@@ -1,0 +1,52 @@
+import Model
+
+/// Keeps the processes and threads of all tasks within the machine's process IDs.
+struct ProcessWatch: Sendable {
+    /// How many all tasks may have together.
+    let countMax: UInt64
+    private let cgroups: Cgroups
+    private let nodeGroup: String
+
+    /// How fast tasks can start processes.
+    private static let perSecondMax: UInt64 = 50_000
+
+    /// Three quarters of what the kernel allows: the rest is for the machine's other programs.
+    static var countMaxOfMachine: UInt64 {
+        let limits = ["pid_max", "threads-max"].compactMap {
+            Files.text("/proc/sys/kernel/\($0)").flatMap { UInt64($0) }
+        }
+        return (limits.min() ?? 32_768) / 4 * 3
+    }
+
+    init(_ configuration: RunnerConfiguration, _ cgroups: Cgroups) {
+        self.cgroups = cgroups
+        countMax = configuration.processCountMax ?? ProcessWatch.countMaxOfMachine
+        nodeGroup = configuration.nodeGroup
+    }
+
+    /// Limits the node's cgroup, and a container that was just made to half of that.
+    ///
+    /// - Returns: A note for the user, if the task gets less than it asked for.
+    func limit(_ group: String, of spec: TaskSpec) -> String? {
+        guard cgroups.isUsable else { return nil }
+        if cgroups.pidsLimit(of: nodeGroup) != countMax {
+            cgroups.setPidsLimit(countMax, of: nodeGroup)
+        }
+        let share = countMax / 2
+        guard spec.pidsLimit > share else { return nil }
+        cgroups.setPidsLimit(share, of: group)
+        return "--pids is lowered to \(share), the most that one task may have on this node"
+    }
+
+    /// Picks the task with the most processes once an eighth is left, before others fail to fork.
+    func check(_ tasks: [ContainerID: ContainerPaths]) -> (victim: ContainerID?, next: Duration) {
+        let (count, threshold) = (cgroups.processCount(of: nodeGroup) ?? 0, countMax / 8 * 7)
+        let next = Duration.lasting(
+            threshold - min(threshold, count), at: ProcessWatch.perSecondMax, atMost: .seconds(1))
+        guard count > threshold else { return (nil, next) }
+        let counts = tasks.map { (cgroups.processCount(of: $1.group) ?? 0, $0) }
+        // Without those that are dying already.
+        guard counts.reduce(0, { $0 + $1.0 }) > threshold else { return (nil, next) }
+        return (counts.max { $0 < $1 }?.1, next)
+    }
+}

@@ -1,0 +1,130 @@
+import Glibc
+import Model
+import Synchronization
+
+/// Kills the task that uses most when memory, disk or process IDs run out, and remembers why.
+///
+/// A task can use any of them up in milliseconds, so this cannot wait for the core. The core hears
+/// the cause with the container's end, and decides what becomes of the task.
+final class ResourceWatch: Sendable {
+    /// What the watch needs of its runner; called on any thread.
+    struct Handlers: Sendable {
+        var processes: @Sendable (ContainerPaths) -> [pid_t]
+        /// Kills a container at once, and keeps the cause for a later daemon.
+        var kill: @Sendable (ContainerID, EndCause) -> Void
+        /// Ends the member that a chunk runs, for lack of memory.
+        var killMember: @Sendable (ContainerID) -> Void
+    }
+
+    /// Why a container was killed.
+    struct Verdict {
+        var cause: EndCause
+        /// What it used then, without cache, if it was killed for memory.
+        var memoryBytes: UInt64?
+        /// The places that hold much of what filled the disk.
+        var largePlaces: Set<DiskSurvey.Place> = []
+    }
+
+    let processes: ProcessWatch
+    private let memory: MemoryWatch
+    private let disk: DiskWatch
+    private let pool: TaskPool
+    private let hasGroups: Bool
+    private let handlers: Handlers
+    private let memoryPatrol = Patrol<ContainerPaths>()
+    private let diskPatrol = Patrol<DiskWatch.Writer>()
+    private let processPatrol = Patrol<ContainerPaths>()
+    private let verdicts = Mutex<[ContainerID: Verdict]>([:])
+
+    /// Starts watching; `nil` for a node without bounds of its own.
+    init?(
+        _ configuration: RunnerConfiguration, _ cgroups: Cgroups, _ pool: TaskPool,
+        handlers: Handlers
+    ) {
+        guard let capacity = configuration.capacity else { return nil }
+        self.pool = pool
+        self.handlers = handlers
+        hasGroups = cgroups.isUsable
+        processes = ProcessWatch(configuration, cgroups)
+        memory = MemoryWatch(pool, cgroups, capacityBytes: capacity.memoryBytes)
+        disk = DiskWatch(
+            directory: "\(configuration.dataDirectory)/layers", processes: handlers.processes)
+        memoryPatrol.start("magpie-memory") { [self] in checkMemory($0) }
+        diskPatrol.start("magpie-disk") { [self] in checkDisk($0) }
+        processPatrol.start("magpie-pids") { [self] in checkProcesses($0) }
+    }
+
+    /// Ends watching.
+    func stop() {
+        memoryPatrol.stop()
+        diskPatrol.stop()
+        processPatrol.stop()
+    }
+
+    /// Watches a container whose program is about to start, or that an earlier daemon started.
+    func begin(_ paths: ContainerPaths, isAdopted: Bool = false) {
+        diskPatrol.add(
+            paths.id, DiskWatch.Writer(paths: paths, spaceAtStart: isAdopted ? nil : disk.space))
+        guard hasGroups else { return }
+        processPatrol.add(paths.id, paths)
+        if pool.isShared(paths.id) { memoryPatrol.add(paths.id, paths) }
+    }
+
+    /// Says why a program that has exited was killed, or would have been in a moment; may block.
+    func verdict(on paths: ContainerPaths, wasKilledByKernel: Bool) -> Verdict? {
+        // It may have filled the disk between two checks.
+        if disk.space?.isShort == true { _ = checkDisk(diskPatrol.all) }
+        if let verdict = verdicts.withLock({ $0[paths.id] }) { return verdict }
+        guard wasKilledByKernel, memoryPatrol.remove(paths.id),
+            let victim = memory.bystander(paths, beside: Array(memoryPatrol.all.values))
+        else { return nil }
+        return Verdict(cause: victim.cause, memoryBytes: victim.usedBytes)
+    }
+
+    /// Forgets a container; repeating it is harmless.
+    func end(_ id: ContainerID) {
+        verdicts.withLock {
+            _ = unwatch(id)
+            $0[id] = nil
+        }
+    }
+
+    private func checkMemory(_ tasks: [ContainerID: ContainerPaths]) -> Duration {
+        let (victim, next) = memory.check(tasks)
+        guard let victim else { return next }
+        if victim.isMemberOnly {
+            handlers.killMember(victim.id)
+        } else {
+            kill(victim.id, Verdict(cause: victim.cause, memoryBytes: victim.usedBytes))
+        }
+        return .zero
+    }
+
+    private func checkDisk(_ writers: [ContainerID: DiskWatch.Writer]) -> Duration {
+        disk.check(writers) {
+            kill($0.id, Verdict(cause: .filledDisk, largePlaces: $0.largePlaces))
+        }
+    }
+
+    private func checkProcesses(_ tasks: [ContainerID: ContainerPaths]) -> Duration {
+        let (victim, next) = processes.check(tasks)
+        if let victim { kill(victim, Verdict(cause: .tooManyProcesses)) }
+        return next
+    }
+
+    private func kill(_ id: ContainerID, _ verdict: Verdict) {
+        let isFirst = verdicts.withLock {
+            guard unwatch(id) else { return false }
+            $0[id] = verdict
+            return true
+        }
+        if isFirst { handlers.kill(id, verdict.cause) }
+    }
+
+    /// Returns whether the container was watched.
+    private func unwatch(_ id: ContainerID) -> Bool {
+        memoryPatrol.remove(id)
+        processPatrol.remove(id)
+        return diskPatrol.remove(id)
+    }
+}
