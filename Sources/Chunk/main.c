@@ -71,6 +71,14 @@ static void handle_signals(struct member *member) {
         // The daemon is outside the container, where senders have no ID. Members are not heard.
         pid_t sender = (pid_t)received[index].ssi_pid;
         if (sender != 0 && sender != getppid()) continue;
+        // The node's memory has run out. Users' signals are never queued ones.
+        if (number == SIGURG && received[index].ssi_code == SI_QUEUE) {
+            if (member == NULL || member->code >= 0) continue;
+            kill(-member->process, SIGKILL);
+            kill(member->process, SIGKILL);
+            if (member->cause == cause_exited) member->cause = cause_out_of_memory;
+            continue;
+        }
         if (number == settings.stop_signal) is_stopped = true;
         if (member == NULL || member->code >= 0) continue;
         kill(member->process, number);

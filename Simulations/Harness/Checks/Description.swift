@@ -132,6 +132,7 @@ enum Description {
         case .failed(let failure): "failed \(failure.code): \(failure.message)"
         case .noted(let text): "noted: \(text)"
         case .used: "used"
+        case .killed(let cause): "killed: \(cause)"
         case .stopped(let time): "stopped at \(time)"
         case .vanished: "vanished"
         case .declined: "declined"

@@ -198,7 +198,13 @@ struct PlacementReport {
             return "the node has no room: its tasks hold \(member.reserved.counts[name]) of its "
                 + "\(member.capacity.counts[name]) \(name)"
         }
-        guard !record.spec.resources.fits(within: free) else { return nil }
+        let demand = record.demand(on: member.id, membership)
+        guard !demand.fits(within: free) else { return nil }
+        if record.spec.resources.fits(within: free) {
+            return
+                "the node has no room for the \(demand.memoryBytes >> 20) MiB that the task used "
+                + "before it gave way"
+        }
         return "the node has no room: its tasks (\(member.runningCount)) reserve too much"
     }
 
@@ -208,7 +214,7 @@ struct PlacementReport {
         if let favored, favored != record.spec.owningArray ?? record.id {
             return "the node is keeping room for task \(favored), which has waited longer"
         }
-        if stealer.isBlockedByOveruse(record.spec.resources) {
+        if stealer.isBlockedByOveruse(record.demand(on: node, membership)) {
             return "the node has no room: its running tasks use more than they reserve"
         }
         if stealer.hasRoom(for: record.spec.resources) { return nil }

@@ -16,7 +16,8 @@ struct DevicePool: Sendable {
         offered = Set(devices)
         for container in containers where !mutation.isOn(.forgetsInheritedDevices) {
             switch container.state {
-            case .created, .started, .noted, .used, .stopped: held[container.id] = container.devices
+            case .created, .started, .noted, .used, .stopped, .killed:
+                held[container.id] = container.devices
             case .exited, .failed, .vanished, .declined: break
             }
         }

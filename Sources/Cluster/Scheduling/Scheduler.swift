@@ -134,7 +134,7 @@ struct Scheduler: Sendable {
             return withdraw(record.id)
         }
         // A task that only needs closing fits anywhere, and is queued afresh before all others.
-        let resources = onlyCloses ? .zero : record.spec.resources
+        let resources = onlyCloses ? .zero : record.demand(on: node, membership)
         let key = onlyCloses ? .closing : QueueKey(record.spec)
         if stealer.resources(of: record.id) != resources || stealer.key(of: record.id) != key {
             withdraw(record.id)
@@ -192,8 +192,10 @@ struct Scheduler: Sendable {
             let turns = RoomTurns(
                 holders, stuck: supervisor.stuckResources, table, membership, clock)
             let own = overtaken.first { passed in
-                let spec = arrays.candidate(passed.task, table)?.spec
-                return spec.map { turns.isOwnTurn(for: passed, $0) } ?? false
+                guard let record = arrays.candidate(passed.task, table) else { return false }
+                var spec = record.spec
+                spec.resources = record.demand(on: node, membership)
+                return turns.isOwnTurn(for: passed, spec)
             }
             if let own { stealer.keepRoom(for: own) }
         }

@@ -6,6 +6,8 @@ package enum NodeMutation: String, MutationSwitch {
     case startsUnchecked
     /// Counts tasks at their reservations, whatever they use.
     case ignoresMeasuredUse
+    /// Takes the kill of a task that gave way to a reservation for that task's own failure.
+    case failsDisplacedTasks
     /// Takes all devices for free after a restart of the daemon.
     case forgetsInheritedDevices
     /// Reserves no named resources for the containers of an earlier daemon.

@@ -78,9 +78,6 @@ extension ContainerRunner {
             try launch(plan, paths, sandbox)
             watcher?.watch(id, log: paths.log, monitor: monitor(of: paths))
             try checkLimits(plan.spec, paths, &notes)
-        } catch TaskPool.Failure.inUse {
-            destroy(paths)
-            return end(id, .declined(ContainerRunner.memoryInUse))
         } catch let failure as ContainerFailure {
             if let reason = hookFailure(in: failure, paths) { return end(id, .declined(reason)) }
             return failUnlessHindered(id, failure)
