@@ -64,7 +64,7 @@ package struct RunnerConfiguration: Sendable {
     /// The smallest bound that an operator can set for a log, in bytes.
     package static let logSizeBytesMin: UInt64 = 256 << 10
     /// How much more than usual a log holds for a reader that may never come, in bytes.
-    static let logAwaitedSizeBytesMax: UInt64 = 16 << 20
+    static let logAwaitedSizeBytesMax: UInt64 = 24 << 20
     /// How much of the disk must be free for logs that are larger than usual, in bytes: several times
     /// what is left of a disk that a node calls full.
     static let logRoomBytesMin: UInt64 = 256 << 20

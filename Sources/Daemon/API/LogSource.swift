@@ -92,9 +92,11 @@ struct LogSource: Sendable {
             return look
         }
         // Not begun, or this attempt is over: the task's end, or its next attempt, tells what follows.
-        let status = try await status(waitAtMost: max(.zero, due - NodeDriver.now)) { status in
-            status.state.isTerminal
-                || (attempt == nil ? status.started != nil : status.token != attempt)
+        // A claim ends the wait, too: its node keeps little for a reader that comes after the start.
+        var known = attempt
+        if attempt == nil { known = try await self.status(waitAtMost: .zero) { _ in true }?.token }
+        let status = try await status(waitAtMost: max(.zero, due - NodeDriver.now)) { [known] in
+            $0.state.isTerminal || $0.token != known || attempt == nil && $0.started != nil
         }
         guard let status else { throw APIServer.removed(self.chunk?.array ?? task) }
         // Said once, when the reader goes on or is done; until then it looks here again.
