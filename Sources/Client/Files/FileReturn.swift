@@ -25,8 +25,8 @@ struct FileReturn: Sendable {
     func run(for task: TaskView) async -> Int32? {
         if let error = task.outputs?.error {
             Output.error(
-                "client: the task's files were not stored: \(error); its node keeps them for "
-                    + "a while; to rescue some, run: client cp \(task.id):PATH .")
+                "client: the task's files were not stored: \(error); its node may keep them "
+                    + "for a while; to rescue some, run: client cp \(task.id):PATH .")
             return 125
         }
         guard let files = task.outputs?.files else {
