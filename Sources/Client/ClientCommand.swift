@@ -64,6 +64,10 @@ struct ClientCommand: AsyncParsableCommand {
             code = ending.rawValue
         } catch {
             code = exitCode(for: error).rawValue
+            if code != 0, let meant = UnknownCommand.advice(for: words, of: Self.self) {
+                Output.error("client: \(meant)")
+                Glibc.exit(code)
+            }
             let text = TerminalText.escapedLines(fullMessage(for: error)) + "\n"
             try? Output.deliver(text.utf8, to: code == 0 ? 1 : 2)
             if code != 0 { Glibc.exit(ownErrorCode ?? code) }

@@ -28,7 +28,7 @@ struct EventsCommand: AsyncParsableCommand {
         name: [.customShort("f"), .long], help: "Keep printing new events until the task finishes.")
     var follow = false
     @OptionGroup var selector: TaskSelector
-    @Argument(help: "Task ID, or a unique prefix or suffix.") var id: String?
+    @Argument(help: .taskIDOrName) var id: String?
 
     func validate() throws {
         if let id { try selector.check([id]) }
@@ -38,8 +38,7 @@ struct EventsCommand: AsyncParsableCommand {
         try await reporting {
             let connection = try Connection(common.node)
             guard let id else { return try await followCluster(connection) }
-            let task = try await connection.ask(
-                .GET, try Connection.task(id), as: TaskView.self)
+            let task = try await connection.findTask(id)
             var shown: Set<TaskEvent> = []
             try show(TaskEvent.history(of: task), except: &shown)
             guard follow, !(task.isTerminal && !task.unconfirmed) else { return }

@@ -15,7 +15,7 @@ struct ExecCommand: AsyncParsableCommand {
             The command runs as the task's user and shares the task's files, network and limits. \
             The command and its child processes are stopped when this client exits, the task \
             finishes, or the daemon on the task's node stops. Options must come before the task \
-            ID.
+            ID. A name that could mean several tasks is refused.
 
             Example:
               client exec -it 3f9a sh
@@ -47,7 +47,7 @@ struct ExecCommand: AsyncParsableCommand {
     @Argument(
         parsing: .captureForPassthrough,
         help: ArgumentHelp(
-            "Task ID, then the program and its arguments.", valueName: "id-and-command"))
+            "Task ID or name, then the program and its arguments.", valueName: "id-and-command"))
     var words: [String] = []
 
     func run() async throws {
@@ -60,15 +60,16 @@ struct ExecCommand: AsyncParsableCommand {
             let (task, request) = try request(terminal)
             terminal?.restoreAtSignals()
             defer { terminal?.restore() }
+            let path = try await connection.pathOfOnlyTask(task)
             let body = try await connection.stream(
-                "\(try Connection.task(task))/exec", method: .POST, request,
+                "\(path)/exec", method: .POST, request,
                 accept: APIPaths.frames)
             let end = try await follow(body, connection, terminal)
             terminal?.restore()
             if let failure = end.failure { Output.error("client: \(failure)") }
             let hint = ShellHint.text(
                 for: request.command, exitCode: end.exitCode, reason: end.failure ?? "",
-                invocation: "client exec \(task)")
+                invocation: "client exec \(RunLine.quoted(task))")
             if let hint { Output.error(hint) }
             throw ExitCode(end.exitCode ?? 125)
         }
@@ -110,7 +111,7 @@ struct ExecCommand: AsyncParsableCommand {
 
     private func request(_ terminal: Terminal?) throws -> (task: String, ExecRequest) {
         if let first = words.first, first.hasPrefix("-"), first != "--" {
-            throw ClientFailure("exec: unknown option \(first)", code: 125)
+            throw ClientFailure("exec: \(UnknownOption(words, of: Self.self).message)", code: 125)
         }
         let words = RunCommand.withoutSeparator(words)
         guard let task = words.first, words.count > 1 else {

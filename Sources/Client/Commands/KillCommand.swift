@@ -8,7 +8,8 @@ struct KillCommand: AsyncParsableCommand {
         commandName: "kill", abstract: "Send a signal to running tasks.",
         discussion: """
             Only the task's main process gets the signal, and the task's restart policy still \
-            applies. To stop all of its processes and prevent a restart, use 'client cancel'.
+            applies. To stop all of its processes and prevent a restart, use 'client cancel'. \
+            A name that could mean several tasks is refused; --name selects them all.
 
             Example:
               client kill -s HUP --name web
@@ -20,7 +21,7 @@ struct KillCommand: AsyncParsableCommand {
         help: "Signal name or number, such as INT, SIGUSR1, RTMIN+1 or 10.")
     var signal = "KILL"
     @OptionGroup var selector: TaskSelector
-    @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
+    @Argument(help: .tasks)
     var ids: [String] = []
 
     func validate() throws { try selector.check(ids) }
@@ -31,8 +32,9 @@ struct KillCommand: AsyncParsableCommand {
         }
         let tasks = try await selector.tasks(or: ids, in: [.running], connection)
         try await connection.askOfEach(tasks) { id in
+            let task = try await connection.pathOfOnlyTask(id)
             _ = try await connection.ask(
-                .POST, "\(try Connection.task(id))/signal", SignalRequest(signal: number))
+                .POST, "\(task)/signal", SignalRequest(signal: number))
         }
     }
 }

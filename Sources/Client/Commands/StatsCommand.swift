@@ -19,7 +19,7 @@ struct StatsCommand: AsyncParsableCommand {
     @Flag(name: [.customShort("f"), .long], help: "Take a new sample every second.")
     var follow = false
     @OptionGroup var selector: TaskSelector
-    @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
+    @Argument(help: .tasks)
     var ids: [String] = []
 
     /// How long the pause between two measurements is.
@@ -40,9 +40,10 @@ struct StatsCommand: AsyncParsableCommand {
     func run() async throws {
         try await reporting {
             let connection = try Connection(common.node)
+            let named = try await findTasks(connection)
             var marks: [String: Mark] = [:]
             while true {
-                let (stats, hasArrays) = try await measure(connection)
+                let (stats, hasArrays) = try await measure(named, connection)
                 try show(stats, &marks)
                 // An array may be between two chunks.
                 guard follow, !stats.isEmpty || hasArrays else { return }
@@ -51,9 +52,24 @@ struct StatsCommand: AsyncParsableCommand {
         }
     }
 
+    /// The whole IDs of the named tasks; of several, unknown ones are told about and left out.
+    private func findTasks(_ connection: Connection) async throws -> [String] {
+        var found: [String] = []
+        for id in ids {
+            do {
+                found.append(try await connection.findTask(id).id)
+            } catch let error as ServerError where ids.count > 1 {
+                Output.error("client: \(error.message)")
+            }
+        }
+        return found
+    }
+
     /// Measures what was asked for; of several, those that don't run are told about and left out.
-    private func measure(_ connection: Connection) async throws -> ([StatsView], hasArrays: Bool) {
-        var wanted = ids
+    private func measure(_ named: [String], _ connection: Connection) async throws -> (
+        [StatsView], hasArrays: Bool
+    ) {
+        var wanted = named
         var arrays: Set<String> = []
         if ids.isEmpty {
             try await selector.forEachTask(in: [.running], connection) { task in

@@ -127,7 +127,8 @@ struct CancelCommand: AsyncParsableCommand {
             members, and starts no more.
 
             Canceling a task twice is not an error. Canceling a task that finished in another way \
-            is. --name, --label, --mine and --submitter select only unfinished tasks.
+            is. --name, --label, --mine and --submitter select only unfinished tasks. A name in \
+            place of an ID is refused if it could mean several tasks; --name selects them all.
 
             Examples:
               client cancel --label batch=42
@@ -144,7 +145,8 @@ struct CancelCommand: AsyncParsableCommand {
         }
         let tasks = try await targets.tasks(in: TaskState.open, connection)
         try await connection.askOfEach(tasks) { id in
-            _ = try await connection.ask(.POST, "\(try Connection.task(id))/cancel")
+            let task = try await connection.pathOfOnlyTask(id)
+            _ = try await connection.ask(.POST, "\(task)/cancel")
         }
     }
 

@@ -9,9 +9,7 @@ extension Connection {
     /// An ID wins over a name. Of several tasks with the name it is the newest, and a note on standard
     /// error says so. For the role `user`, its own tasks come before those of others.
     func findTask(_ idOrName: String) async throws -> TaskView {
-        var failure = ServerError(
-            status: 404, code: "not_found",
-            message: "there is no task with the name or ID \(idOrName); see: client list --all")
+        var failure = Connection.noTask(idOrName)
         if idOrName.isEmpty || (try? Connection.task(idOrName)) != nil {
             do {
                 return try await ask(.GET, try Connection.task(idOrName), as: TaskView.self)
@@ -20,22 +18,87 @@ extension Connection {
                 failure = error
             }
         }
-        let (filter, newest) = (TaskFilter(names: [idOrName]), TaskWindow(limit: 1))
-        var named = try await tasks(filter, window: newest) { $0.id }
-        if named.omittedCount > 0,
+        guard let named = try await newestTask(named: idOrName) else { throw failure }
+        named.announce()
+        return try await ask(.GET, try Connection.task(named.id), as: TaskView.self)
+    }
+
+    /// The API path of the task that a command is about to stop, signal or enter.
+    ///
+    /// It is the task of `findTask`. But if the word also names another task that has not finished, it
+    /// is refused.
+    func pathOfOnlyTask(_ idOrName: String) async throws -> String {
+        guard !idOrName.isEmpty, TaskID(idOrName) == nil else {
+            return try Connection.task(idOrName)
+        }
+        let path = try? Connection.task(idOrName)
+        guard let named = try await newestTask(named: idOrName) else {
+            guard let path else { throw Connection.noTask(idOrName) }
+            return path
+        }
+        var byID: String?
+        do {
+            if let path { byID = try await ask(.GET, path, as: TaskView.self).id }
+        } catch let error as ServerError where ["not_found", "conflict"].contains(error.code) {
+            // It only looks like a part of an ID.
+        }
+        let id = byID ?? named.id
+        let open = try await tasks(
+            in: TaskState.open, TaskFilter(names: [idOrName]), submitter: named.submitter,
+            window: TaskWindow(limit: Connection.candidatesShownMax)
+        ) { $0.id }
+        guard open.items.allSatisfy({ $0 == id }) else {
+            let ids = (open.items.contains(id) ? [] : [id]) + open.items
+            let word = RunLine.quoted(idOrName)
+            throw ServerError(
+                status: 409, code: "conflict",
+                message: "\(word) is ambiguous: it matches \(ids.joined(separator: ", "))"
+                    + (open.omittedCount > 0 ? " and \(open.omittedCount) more" : "")
+                    + "; give an ID; see: client list --name \(word)")
+        }
+        if byID == nil { named.announce() }
+        return try Connection.task(id)
+    }
+
+    /// How many unfinished tasks the refusal of an ambiguous name lists.
+    private static let candidatesShownMax = 5
+
+    /// The newest of the tasks with a name.
+    private struct NamedTask {
+        let name: String
+        let id: String
+        let olderCount: Int
+        /// Whose tasks were looked at; `nil` for everyone's.
+        var submitter: String?
+
+        func announce() {
+            guard olderCount > 0 else { return }
+            Output.error(
+                "client: \(olderCount + 1) tasks are named \(name); using the newest, \(id)")
+        }
+    }
+
+    private func newestTask(named name: String) async throws -> NamedTask? {
+        func newest(of submitter: String?) async throws -> NamedTask? {
+            let found = try await tasks(
+                TaskFilter(names: [name]), submitter: submitter, window: TaskWindow(limit: 1)
+            ) { $0.id }
+            return found.items.first.map {
+                NamedTask(name: name, id: $0, olderCount: found.omittedCount, submitter: submitter)
+            }
+        }
+        guard let named = try await newest(of: nil) else { return nil }
+        guard named.olderCount > 0,
             let access = try? await ask(.GET, APIPaths.access, as: AccessView.self),
             access.role == .user
-        {
-            let own = try await tasks(filter, submitter: access.name, window: newest) { $0.id }
-            if !own.items.isEmpty { named = own }
-        }
-        guard let id = named.items.first else { throw failure }
-        if named.omittedCount > 0 {
-            Output.error(
-                "client: \(named.omittedCount + 1) tasks are named \(idOrName); using the newest, "
-                    + id)
-        }
-        return try await ask(.GET, try Connection.task(id), as: TaskView.self)
+        else { return named }
+        return try await newest(of: access.name) ?? named
+    }
+
+    private static func noTask(_ idOrName: String) -> ServerError {
+        ServerError(
+            status: 404, code: "not_found",
+            message: "there is no task with the name or ID \(idOrName); see: client list --all")
     }
 
     /// What `keep` makes of each matching task within a window, and how many are outside it.
@@ -63,6 +126,11 @@ extension ArgumentHelp {
     /// The same for a command that also works on one member of an array.
     static var taskOrMember: ArgumentHelp {
         "Task ID, a unique prefix or suffix, or a name (its newest task). ID_17 is member 17 of an array."
+    }
+
+    /// The same for any number of tasks.
+    static var tasks: ArgumentHelp {
+        ArgumentHelp("Task IDs, unique prefixes or suffixes, or names.", valueName: "id")
     }
 
     /// The help of `--ack`.

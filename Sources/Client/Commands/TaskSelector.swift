@@ -65,7 +65,7 @@ struct TaskSelector: ParsableArguments {
 /// The tasks that a command acts on: IDs, or else a selection by name, label or submitter.
 struct TaskTargets: ParsableArguments {
     @OptionGroup var selector: TaskSelector
-    @Argument(help: ArgumentHelp("Task IDs, or unique prefixes or suffixes.", valueName: "id"))
+    @Argument(help: .tasks)
     var ids: [String] = []
 
     func validate() throws { try selector.check(ids) }

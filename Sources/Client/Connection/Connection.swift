@@ -18,6 +18,8 @@ struct Connection: Sendable {
     private let trust: Login.Trust?
     /// What requests say of themselves; `nil` where no token is needed.
     private let authorization: String?
+    /// The user's logins, if nobody chose this node: one of those may be meant.
+    private var alternatives: LoginStore?
 
     /// The largest answer that is read whole, in bytes.
     private static let answerSizeBytesMax = 256 << 20
@@ -43,6 +45,7 @@ struct Connection: Sendable {
             name = set
         } else {
             name = "unix:\(LocalSocket.find(environment))"
+            alternatives = LoginStore(environment)
         }
         self.name = name
         if let socket = try Connection.socket(of: name) {
@@ -56,8 +59,8 @@ struct Connection: Sendable {
             authorization = "Bearer \(login.token)"
         } else {
             guard Connection.isLoopback(host) else {
-                throw InvalidInput(
-                    "--node \(name): log in first: client login \(name)")
+                let others = LoginStore(environment).advice.map { ". \($0)" } ?? ""
+                throw InvalidInput("--node \(name): log in first: client login \(name)\(others)")
             }
             (base, trust, authorization) = ("http://\(name)", nil, nil)
         }
@@ -315,7 +318,11 @@ struct Connection: Sendable {
         } catch let error as InvalidInput {
             throw error
         } catch {
-            throw Unreachable(node: name, error)
+            var failure = Unreachable(node: name, error)
+            if failure.isRefused, let advice = alternatives?.advice {
+                failure.remedy = failure.isDenied ? "\(failure.remedy). \(advice)" : advice
+            }
+            throw failure
         }
     }
 
@@ -348,6 +355,8 @@ struct Unreachable: Error {
     var isRefused = false
     /// Whether its certificate is the reason.
     var isDistrusted = false
+    /// Whether a daemon is there, but its socket is closed to this user.
+    var isDenied = false
 
     /// Whether an error that came while an answer was read means that the connection broke.
     static func isBreak(_ error: any Error) -> Bool {
@@ -366,7 +375,7 @@ struct Unreachable: Error {
             cause = String(cString: strerror(error.errnoCode))
             isRefused = [ECONNREFUSED, ENOENT, EACCES, EPERM, ENOTSOCK].contains(error.errnoCode)
             if [EACCES, EPERM].contains(error.errnoCode) {
-                remedy = LocalSocket.remedy(forDenied: node)
+                (isDenied, remedy) = (true, LocalSocket.remedy(forDenied: node))
             }
         } else if let error = error as? HTTPClientError {
             cause = Unreachable.words(for: error)

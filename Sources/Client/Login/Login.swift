@@ -27,8 +27,11 @@ struct Login: Codable, Sendable {
 }
 
 /// The saved logins, in a file that only the user can read.
-struct LoginStore {
+struct LoginStore: Sendable {
     let file: String
+
+    /// How many nodes `advice` names.
+    private static let nodesShownMax = 8
 
     /// The store of the user whose environment this is.
     init(_ environment: [String: String] = ProcessInfo.processInfo.environment) {
@@ -40,6 +43,20 @@ struct LoginStore {
     /// The login at a node, if there is one.
     subscript(node: String) -> Login? {
         get throws { try read()[node] }
+    }
+
+    /// How to use the saved logins, as a sentence; `nil` if there are none.
+    var advice: String? {
+        let nodes = ((try? read()) ?? [:]).keys.sorted().prefix(LoginStore.nodesShownMax)
+        return nodes.first.map {
+            "You are logged in to \(nodes.joined(separator: ", ")); \(LoginStore.selecting($0))"
+        }
+    }
+
+    /// How to make commands use a node.
+    static func selecting(_ node: String) -> String {
+        let word = RunLine.quoted(node)
+        return "add --node \(word) to each command, or run: export MAGPIE_NODE=\(word)"
     }
 
     func set(_ login: Login?, for node: String) throws {

@@ -49,7 +49,11 @@ struct LoginCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await reporting {
-            let place = try Connection.hostAndPort(of: node)
+            guard let place = try? Connection.hostAndPort(of: node) else {
+                throw ClientFailure(
+                    "login \(RunLine.quoted(node)): expected HOST:PORT of a node's --api listener; "
+                        + "for an image registry, use docker login or podman login")
+            }
             let certificate = ca == nil ? try await certificate(of: place) : nil
             let token = try token()
             let login = Login(
@@ -60,6 +64,9 @@ struct LoginCommand: AsyncParsableCommand {
             try LoginStore().set(login, for: node)
             let expiry = access.expires.map { ", until \(ClockZone.local.text($0))" } ?? ""
             Output.error("logged in to \(node) with the role \(access.role.rawValue)\(expiry)")
+            if ProcessInfo.processInfo.environment["MAGPIE_NODE"] != node {
+                Output.error("to use this node, \(LoginStore.selecting(node))")
+            }
         }
     }
 

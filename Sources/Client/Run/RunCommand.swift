@@ -156,9 +156,12 @@ struct RunCommand: AsyncParsableCommand {
     func spec() throws -> SpecView {
         // The parser takes what it does not know for the command.
         if let first = command.first, first.hasPrefix("-"), first != "--" {
+            let option = UnknownOption(command, of: Self.self)
+            let usual =
+                "; see: client run --help; to run a program with that name, use: client run -- "
+                + RunLine.quoted(first)
             throw ClientFailure(
-                "run: unknown option \(first); to run a program with that name, use: "
-                    + "client run -- \(first)", code: 125)
+                "run: \(option.message)\(option.advice == nil ? usual : "")", code: 125)
         }
         var spec = SpecView(command: RunCommand.withoutSeparator(command))
         guard !spec.command.isEmpty || task.image != nil else {

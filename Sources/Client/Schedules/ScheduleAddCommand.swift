@@ -55,6 +55,7 @@ struct ScheduleAddCommand: AsyncParsableCommand {
     /// The parser ends options at the first argument, and so takes the name for the command.
     func takingName(from words: [String]) throws -> any ParsableCommand {
         try refuseUnknownOption()
+        if command.isEmpty { try refuseCrontabLine() }
         guard let name = command.first, name != "--", task.name == nil else {
             throw Self.misuse("specify the name as the first argument")
         }
@@ -89,6 +90,7 @@ struct ScheduleAddCommand: AsyncParsableCommand {
     func request(zone: String) throws -> (AddScheduleRequest, RunCommand) {
         try refuseUnknownOption()
         try refuseOptionsOfSingleRuns()
+        try refuseCrontabLine()
         guard let cron else { throw Self.misuse("specify --cron, before the command") }
         guard !RunCommand.withoutSeparator(command).isEmpty || task.image != nil else {
             throw Self.misuse("specify a command")
@@ -134,8 +136,26 @@ struct ScheduleAddCommand: AsyncParsableCommand {
         guard let word = command.first, word.hasPrefix("-"), word != "--" else { return }
         if ["-h", "--help"].contains(word) { throw CleanExit.helpRequest(self) }
         let isOfRun = (try? RunCommand.parse([word, "1", "true"]))?.command.first != word
-        throw Self.misuse(
-            isOfRun ? "\(word) cannot be used with a schedule" : "unknown option \(word)")
+        if isOfRun { throw Self.misuse("\(word) cannot be used with a schedule") }
+        let option = UnknownOption(command, of: Self.self)
+        guard option.advice != nil else { throw Self.misuse(option.message) }
+        throw ClientFailure("schedule add: \(option.message)", code: 64)
+    }
+
+    private func refuseCrontabLine() throws {
+        guard let line = cron.flatMap(CrontabLine.init) else { return }
+        // The lines of /etc/crontab name a user first, and cron gives the command to a shell.
+        let script = line.command.trimmingPrefix("root ").drop(while: \.isWhitespace)
+        var words = script.split(whereSeparator: \.isWhitespace).map(String.init)
+        if words.contains(where: { RunLine.quoted($0) != $0 }) || words[0].contains("=") {
+            words = ["sh", "-c", String(script)]
+        }
+        if !command.isEmpty { words = command }
+        let meant = [task.name ?? "NAME", "--cron", line.times] + words
+        throw ClientFailure(
+            "schedule add: --cron takes only the times of a crontab line, and the command comes "
+                + "last: client schedule add \(meant.map(RunLine.quoted).joined(separator: " "))",
+            code: command.isEmpty ? 64 : 1)
     }
 
     private func refuseOptionsOfSingleRuns() throws {
