@@ -39,22 +39,28 @@ struct ArrayFaultTests {
             try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
         }
         try open(1_500)
-        // Two chunks fit on a node, and six may run: every node has some when it is hit.
+        // Four chunks fit on a node, and six may run. So each of two nodes has some, and two nodes
+        // have room for all, however many members wait there by the time that a lease ends.
+        try await shell.run("client nodes drain \(cluster.nodes[2].name)")
         let array = try await shell.run(
             #"""
-            client run -d --array 1-5000 --chunk 50 --max-parallel 6 --cpus 1 \
+            client run -d --array 1-5000 --chunk 50 --max-parallel 6 --cpus 0.5 \
                 -v "$SHARED:/shared" sh -c "$MEMBER"
             """#)
 
         let first = try await waitingMember(above: 1_500, on: cluster.nodes[0], cluster)
+        try await shell.run("client nodes resume \(cluster.nodes[2].name)")
         await cluster.nodes[0].kill()
         try open(3_000)
         try await eventually("the killed node's chunk runs elsewhere") {
             starts(cluster).count { $0.index == first } > 1
         }
-        try await cluster.nodes[0].start(["start"])
 
         let second = try await waitingMember(above: 3_000, on: cluster.nodes[1], cluster)
+        try await cluster.nodes[0].start(["start"])
+        try await eventually("the killed node is back") {
+            try await cluster.members(seenBy: cluster.nodes[2]).count { $0.state == "alive" } == 3
+        }
         try await network.cut(1)
         // Its members keep waiting until its lease is over and another node has their chunk.
         try await eventually("the cut-off node has stopped its chunks") {

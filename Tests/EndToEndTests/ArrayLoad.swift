@@ -96,6 +96,10 @@ actor ArrayLoad {
 
     /// Lets all tasks end, and checks the journal against what the cluster has acknowledged.
     func finishAndCheck() async throws {
+        // Members take their time, while the operator's commands are as quick as the machine.
+        try await eventually("enough members have ended") { @Sendable [self] in
+            journal.count { $0.event == "end" } >= 30
+        }
         feeder?.cancel()
         try await feeder?.value
         try Data().write(to: shared.appendingPathComponent("done"))
