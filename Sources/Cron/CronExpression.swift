@@ -17,6 +17,10 @@ package struct CronExpression: Hashable, Sendable {
     ///
     /// Cron looks at the first character only: `*/2` counts as unrestricted, and `1-31` does not.
     private let needsBothDays: Bool
+    /// Whether the minute or the hour starts with `*`, so that it names no fixed time of day.
+    ///
+    /// Debian's cron(8) runs such a job again while clocks repeat an hour.
+    package let isWildcard: Bool
 
     private static let nicknames: KeyValuePairs<String, String> = [
         "@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *",
@@ -33,6 +37,7 @@ package struct CronExpression: Hashable, Sendable {
         months = try CronField.month.parse(fields[3])
         daysOfWeek = try CronField.dayOfWeek.parse(fields[4])
         needsBothDays = fields[2].first == "*" || fields[4].first == "*"
+        isWildcard = fields[0].first == "*" || fields[1].first == "*"
         // Every date of a leap year falls on every day of the week sooner or later.
         let earliestDay = daysOfMonth.trailingZeroBitCount
         let hasDate = (1...12).contains {
@@ -96,7 +101,15 @@ package struct CronExpression: Hashable, Sendable {
         guard text.utf8.count <= ScheduleSpec.cronSizeBytesMax else {
             throw CronError("it is longer than \(ScheduleSpec.cronSizeBytesMax) bytes")
         }
+        if let line = CrontabLine(text) {
+            throw CronError(
+                "this is a whole crontab line; give only \(String(reflecting: line.times)) as the "
+                    + "expression, and \(String(reflecting: line.command)) as the command")
+        }
         let fields = text.split { $0 == " " || $0 == "\t" }
+        if let first = fields.first, first.hasPrefix("TZ=") || first.hasPrefix("CRON_TZ=") {
+            throw CronError("it cannot name a time zone; give the zone with --tz")
+        }
         if fields.count == 1, fields[0].first == "@" {
             let name = fields[0].lowercased()
             if let known = nicknames.first(where: { $0.key == name }) {

@@ -21,8 +21,17 @@ package struct ZoneRules: Hashable, Sendable {
         fileprivate var offsetMilliseconds: Int64 { Int64(offsetSeconds) * 1_000 }
     }
 
+    /// The local times that clocks show twice, because they are put back.
+    struct Fold: Hashable, Sendable {
+        let minutes: ClosedRange<LocalMinute>
+        /// The transition that puts them back.
+        fileprivate let index: Int
+    }
+
     /// In order; the first lies at the beginning of time.
     private let transitions: [Transition]
+    /// In order; no local time is in two of them.
+    let folds: [Fold]
 
     /// The zone without offset or transitions.
     package static let utc = ZoneRules()
@@ -36,12 +45,36 @@ package struct ZoneRules: Hashable, Sendable {
         self.transitions =
             [Transition(at: WallTime(milliseconds: .min), offsetSeconds: offsetSeconds)]
             + transitions.sorted { $0.at < $1.at }
+        folds = ZoneRules.folds(of: self.transitions)
     }
 
     /// When a local time is due: the first time that clocks show it, or jump over it.
-    package func instant(of minute: LocalMinute) -> WallTime {
+    package func instant(of minute: LocalMinute) -> WallTime { instant(of: minute, since: 0) }
+
+    /// The same for the second time; a repeat that these rules do not have counts as the first time.
+    package func instant(of due: DueTime) -> WallTime {
+        instant(of: due.minute, since: due.isRepeat ? fold(containing: due.minute)?.index ?? 0 : 0)
+    }
+
+    /// The latest local time that is due; it stands still while clocks repeat an hour.
+    package func latestDue(at time: WallTime) -> LocalMinute { latestDue(at: time, since: 0) }
+
+    /// The fold that has a local time.
+    func fold(containing minute: LocalMinute) -> Fold? {
+        folds.first { $0.minutes.contains(minute) }
+    }
+
+    /// The latest time of a fold that is due for the second time; the one before it if none is.
+    func latestRepeat(in fold: Fold, at time: WallTime) -> LocalMinute {
+        let before = LocalMinute(fold.minutes.lowerBound.value - 1)
+        guard transitions[fold.index].at <= time else { return before }
+        return latestDue(at: time, since: fold.index).clamped(to: before...fold.minutes.upperBound)
+    }
+
+    /// Goes by the transitions from `first` on.
+    private func instant(of minute: LocalMinute, since first: Int) -> WallTime {
         let clock = minute.value.clamped(to: LocalMinute.values) * 60_000
-        var index = transitionIndex(at: clock - ZoneRules.offsetMillisecondsMax)
+        var index = max(first, transitionIndex(at: clock - ZoneRules.offsetMillisecondsMax))
         while true {
             let current = transitions[index]
             let time = max(current.at, WallTime(milliseconds: clock - current.offsetMilliseconds))
@@ -50,18 +83,36 @@ package struct ZoneRules: Hashable, Sendable {
         }
     }
 
-    /// The latest local time that is due; it stands still while clocks repeat an hour.
-    package func latestDue(at time: WallTime) -> LocalMinute {
+    /// Goes by the transitions from `first` on.
+    private func latestDue(at time: WallTime, since first: Int) -> LocalMinute {
         let now = time.milliseconds.clamped(to: Int64.min / 2...Int64.max / 2)
         var index = transitionIndex(at: now)
         var clock = now + transitions[index].offsetMilliseconds
-        while transitions[index].at.milliseconds > now - 2 * ZoneRules.offsetMillisecondsMax {
+        while index > first,
+            transitions[index].at.milliseconds > now - 2 * ZoneRules.offsetMillisecondsMax
+        {
             let end = transitions[index].at
             index -= 1
             guard transitions[index].at < end else { continue }
             clock = max(clock, end.milliseconds - 1 + transitions[index].offsetMilliseconds)
         }
         return LocalMinute((clock / 60_000).clamped(to: LocalMinute.values))
+    }
+
+    private static func folds(of transitions: [Transition]) -> [Fold] {
+        var folds: [Fold] = []
+        let times = 0...LocalMinute.values.upperBound * 60_000
+        for index in transitions.indices.dropFirst() {
+            let time = transitions[index].at.milliseconds
+            guard times.contains(time) else { continue }
+            let first = max(
+                (time + transitions[index].offsetMilliseconds + 59_999) / 60_000,
+                (folds.last?.minutes.upperBound.value ?? 0) + 1)
+            let last = (time - 1 + transitions[index - 1].offsetMilliseconds) / 60_000
+            guard first <= last else { continue }
+            folds.append(Fold(minutes: LocalMinute(first)...LocalMinute(last), index: index))
+        }
+        return folds
     }
 
     /// The last transition that is not after a time.

@@ -43,7 +43,7 @@ import Testing
         var readings = ClockReadings()
         readings.use(panel, at: .zero)
         for case (let peer, let lead?) in zip(peers, vote.peers) {
-            readings.record(Self.noon + .seconds(lead), of: peer, at: .zero)
+            readings.record(Self.noon + .seconds(lead), of: peer, asked: .zero, at: .zero)
         }
         func lag(after age: Duration) -> Duration? {
             let own = Self.noon + age

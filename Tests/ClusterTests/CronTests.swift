@@ -39,6 +39,9 @@ import Testing
         ("0 22-2 * * *", "write 22-23,0-2"), ("1,,2 * * * *", "lacks a value"),
         ("+1 * * * *", "not a valid minute"), ("0 0 * mon *", "not a valid month"),
         ("@reboot", "no single boot"), ("@often", "@hourly"), ("0 0 30,31 2 *", "never matches"),
+        ("30 2 * * * /bin/backup -v", #"only "30 2 * * *" as the expression"#),
+        ("@daily ./report", #""./report" as the command"#), ("0 0 12 * * MON-FRI", "Quartz"),
+        ("0 0 12 ? * 6L 2030", "Quartz"), ("CRON_TZ=UTC 0 2 * * *", "--tz"),
         (String(repeating: "1,", count: 508) + "1 * * * *", "1024 bytes"),
     ])
     func `a bad expression is refused with the cause`(text: String, cause: String) {
@@ -57,6 +60,38 @@ import Testing
         #expect(expression.latest(atOrBefore: before) == nil)
     }
 
+    /// The last rule of a TZif file, and the month and the day on which its clocks go back in 2027.
+    @Test(arguments: [
+        ("CET-1CEST,M3.5.0,M10.5.0/3", 10, 31), ("EST5EDT,M3.2.0,M11.1.0", 11, 7),
+        ("<+1030>-10:30<+11>-11,M10.1.0,M4.1.0", 4, 4),
+        ("<+00>0<+02>-2,M3.5.0/1,M10.5.0/3", 10, 31),
+        ("<-04>4<-03>,M9.1.6/24,M4.1.6/24", 4, 4),
+    ])
+    func `a wildcard keeps its interval when clocks go back`(rule: String, month: Int, day: Int)
+        throws
+    {
+        let zone = try Self.zone(rule)
+        let start = zone.instant(of: LocalMinute(year: 2027, month: month, day: day - 1))
+        let table = Timetable(try CronExpression("*/10 * * * *"), in: zone, repeatsAfter: start)
+        #expect(table.hasRepeatedMatch(after: start))
+        var (due, repeatCount) = (DueTime(zone.latestDue(at: start)), 0)
+        for step in 1...2 * 144 {
+            let expected = start + .seconds(600 * step)
+            due = try #require(table.next(after: due))
+            #expect(zone.instant(of: due) == expected)
+            #expect(table.next(after: expected + .seconds(-600)) == expected)
+            if due.isRepeat { repeatCount += 1 }
+        }
+        #expect(repeatCount >= 3)
+    }
+
+    private static func zone(_ rule: String) throws -> ZoneRules {
+        // A header, and a block with one type and no transition.
+        var block = Array("TZif2".utf8) + [UInt8](repeating: 0, count: 45)
+        block[39] = 1
+        return try ZoneRules(tzif: block + block + "\n\(rule)\n".utf8)
+    }
+
     /// The last rule of a TZif file, a local time, and when that is due in UTC.
     @Test(arguments: [
         ("CET-1CEST,M3.5.0,M10.5.0/3", [3, 28, 1, 59], "2027-03-28T00:59"),
@@ -71,10 +106,7 @@ import Testing
     func `a repeated time is due once, and a skipped one when the gap ends`(
         rule: String, time: [Int], expected: String
     ) throws {
-        // A header, and a block with one type and no transition.
-        var block = Array("TZif2".utf8) + [UInt8](repeating: 0, count: 45)
-        block[39] = 1
-        let zone = try ZoneRules(tzif: block + block + "\n\(rule)\n".utf8)
+        let zone = try Self.zone(rule)
         let minute = LocalMinute(
             year: 2027, month: time[0], day: time[1], hour: time[2], minute: time[3])
         let due = zone.instant(of: minute)

@@ -24,7 +24,16 @@ extension FileCluster {
     @discardableResult
     func add(_ spec: TaskSpec, as id: TaskID = schedule, at index: Int = 0) -> NodeReply? {
         let zone = spec.schedule.flatMap { self[index].zones[$0.zone] } ?? .utc
-        return reply(index, .schedule(.add(spec, id: id, ack: .copies(3), zone: zone)))
+        return reply(index, schedule: .add(spec, id: id, ack: .copies(3), zone: zone))
+    }
+
+    /// Asks as the daemon does, which reads its clock after the request.
+    func reply(_ index: Int, schedule request: ScheduleRequest) -> NodeReply? {
+        let id = ask(index, .schedule(request))
+        run(for: .milliseconds(1))
+        tell(index, .wallClock(wallTime(of: index)))
+        run(for: .seconds(60)) { replies[id] != nil }
+        return replies[id]
     }
 
     /// Sets the wall clocks of some nodes, or of all, and lets some seconds pass.
@@ -50,7 +59,7 @@ extension FileCluster {
     /// The skips that a node has records of, by their first minute.
     func skips(at index: Int = 0) throws -> [Int64: RunSkip] {
         try node(index) { $0.table.runs(of: FileCluster.schedule) }
-            .reduce(into: [:]) { $0[$1.due?.value ?? -1] = $1.skip }
+            .reduce(into: [:]) { $0[$1.due?.minute.value ?? -1] = $1.skip }
     }
 
     func scheduleStatus(at index: Int = 0) throws -> ScheduleStatus {

@@ -29,6 +29,7 @@ import Testing
         cluster.run(for: .seconds(3))
         #expect(cluster.startedMinutes == [5])
         spec.scheduleRole = .run(schedule: Self.id, number: 1, due: LocalMinute(5))
+        spec.environment = ["MAGPIE_DUE_TIME=1970-01-01T00:05:00.000Z"]
         #expect(cluster.createdSpec(of: FileCluster.run(5)) == spec)
         #expect(try cluster.scheduleStatus(at: 2).lastRun?.state == .running)
         #expect(try cluster.node(1) { $0.taskCounts.values.reduce(0, +) } == 1)
@@ -132,8 +133,8 @@ import Testing
         var other = FileCluster.scheduled()
         other.name = "other"
         #expect(cluster.add(other, as: FileCluster.task(2), at: 2)?.refusal?.code == .unavailable)
-        #expect(cluster.reply(2, .schedule(.resume(Self.id)))?.refusal?.code == .unavailable)
-        _ = cluster.reply(0, .schedule(.resume(Self.id)))
+        #expect(cluster.reply(2, schedule: .resume(Self.id))?.refusal?.code == .unavailable)
+        _ = cluster.reply(0, schedule: .resume(Self.id))
         cluster.run(for: .seconds(5))
         #expect(try cluster.scheduleStatus(at: 2).obstacle?.contains("ahead of") == true)
         #expect(try cluster.scheduleStatus().lastRun == nil)
@@ -242,7 +243,7 @@ import Testing
         for index in 0..<3 { try cluster.start(index) }
         cluster.jump(to: Self.year, wait: 20)
         #expect(try cluster.scheduleStatus(at: 2).isPaused && cluster.skips().isEmpty)
-        _ = cluster.reply(2, .schedule(.resume(Self.id)))
+        _ = cluster.reply(2, schedule: .resume(Self.id))
         cluster.run(for: .seconds(10))
         #expect(cluster.starts.isEmpty == (mutation == nil))
         guard mutation == nil else { return }
@@ -277,6 +278,9 @@ import Testing
         try cluster.finish(FileCluster.run(1))
         cluster.jump(to: 2)
         #expect(cluster.hasStarted(2) && cluster.startedMinutes == [1])
+        let asked = try cluster.status(FileCluster.task(2), at: 0).submitted
+        let variables = cluster.createdSpec(of: FileCluster.task(2))?.environment
+        #expect(variables == ["MAGPIE_DUE_TIME=\(asked)"])
         try cluster.finish(FileCluster.task(2))
         cluster.run(for: .seconds(5))
         #expect(cluster.startedMinutes == [1, 2])

@@ -36,6 +36,50 @@ struct ScheduleTests {
         }
     }
 
+    @Test func `a schedule runs in the hour that clocks repeat, and each run knows its due time`()
+        async throws
+    {
+        try await TestCluster.run(
+            of: 1, preparing: { await $0.nodes[0].set("TZDIR", to: $0.shared.path) }
+        ) { cluster in
+            let shell = UserShell(
+                folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0])
+            try writeRepeatingZone(to: cluster.shared.appendingPathComponent("Back"))
+            try await shell.run(
+                #"""
+                client schedule add tick --cron '* * * * *' --tz Back printenv MAGPIE_DUE_TIME
+                ran() { client schedule runs tick | grep ' complete '; }
+                await ran
+                run=$(client schedule runs tick -o name | head -1)
+                due=$(client logs $run)
+                client schedule runs tick -o json | grep "\"due\" *: *\"$due\""
+                client schedule add fail --cron @yearly sh -c 'printenv MAGPIE_DUE_TIME; false'
+                run=$(client schedule run-now fail)
+                exits 1 client wait $run
+                again=$(client retry $run)
+                exits 1 client wait $again
+                logged $again "$(client logs $run | grep Z)"
+                """#)
+        }
+    }
+
+    /// Writes a time zone whose clocks have just gone back by an hour, and begin a minute in 5 s.
+    private func writeRepeatingZone(to file: URL) throws {
+        let now = Int(Date().timeIntervalSince1970)
+        let offset = 60 - (now + 5) % 60
+        func bytes(_ value: Int, _ count: Int) -> [UInt8] {
+            (0..<count).reversed().map { UInt8(truncatingIfNeeded: value >> (8 * $0)) }
+        }
+        func block(timeSize: Int) -> [UInt8] {
+            let header: [UInt8] = Array("TZif2".utf8) + [UInt8](repeating: 0, count: 27)
+            let types: [UInt8] = [offset + 3_600, offset].flatMap { bytes($0, 4) + [0, 0] }
+            let counts: [UInt8] = [1, 2, 0].flatMap { bytes($0, 4) }
+            let transition: [UInt8] = bytes(now - 1, timeSize) + [1]
+            return header + counts + transition + types
+        }
+        try Data(block(timeSize: 4) + block(timeSize: 8) + "\n\n".utf8).write(to: file)
+    }
+
     /// Writes a time zone with an offset of some seconds, so that the test need not wait a minute.
     private func writeZone(to file: URL, minuteStartsIn seconds: Int) throws {
         let offset = (Int(Date().timeIntervalSince1970) + seconds) % 60

@@ -18,6 +18,8 @@ struct FastZone {
     let rules: ZoneRules
     /// From when on each offset holds, in order.
     private let steps: [(at: WallTime, offsetSeconds: Int)]
+    /// When clocks are put back, and the minutes that they show again; `nil` if they never are.
+    let fold: (at: WallTime, minutes: ClosedRange<Int64>)?
 
     /// Draws a zone that is fast for `span`, and has its daylight saving changes within `early`.
     init(
@@ -31,10 +33,15 @@ struct FastZone {
         )
         var offset = FastZone.firstOffsetSeconds
         steps = (0..<Int(span / period)).map { number in
-            offset += number == spring ? 3_600 : number == fall ? -120 : 60
+            offset += number == spring ? 3_600 : number == fall ? -300 : 60
             return (start + period * number, offset)
         }
         self.period = period
+        let offsets = [FastZone.firstOffsetSeconds] + steps.map(\.offsetSeconds)
+        fold = zip(steps, offsets).first { $0.offsetSeconds < $1 }.map { step, before in
+            let first = (step.at.milliseconds + Int64(step.offsetSeconds) * 1_000 + 59_999) / 60_000
+            return (step.at, first...(step.at.milliseconds - 1 + Int64(before) * 1_000) / 60_000)
+        }
         rules = ZoneRules(
             offsetSeconds: FastZone.firstOffsetSeconds,
             transitions: steps.map {
@@ -43,12 +50,15 @@ struct FastZone {
     }
 
     /// The latest minute that local clocks have shown or jumped over; computed without `ZoneRules`.
-    func latestMinute(at time: WallTime) -> Int64 {
+    ///
+    /// With `sinceFold`, what they showed before they were put back does not count.
+    func latestMinute(at time: WallTime, sinceFold: Bool = false) -> Int64 {
         var offset = Int64(FastZone.firstOffsetSeconds) * 1_000
         var shown = Int64.min
         for step in steps {
             guard step.at <= time else { break }
             shown = max(shown, step.at.milliseconds - 1 + offset)
+            if sinceFold, step.at == fold?.at { shown = .min }
             offset = Int64(step.offsetSeconds) * 1_000
         }
         return max(shown, time.milliseconds + offset) / 60_000

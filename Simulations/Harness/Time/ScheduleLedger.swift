@@ -3,12 +3,19 @@ import Model
 
 /// One schedule: what its client wants, and what became of its runs by containers and the lock's closes.
 ///
-/// Runs are named by their due minute, which is a multiple of `interval`.
+/// Runs are named by their due minute, which is a multiple of `interval`. If the schedule runs through
+/// repeated minutes, those of their second showing and all later ones count as an hour more.
 struct ScheduleLedger {
     let id: TaskID
     let spec: TaskSpec
     /// The minutes between two runs.
     let interval: Int64
+    /// The minutes for which it has two runs.
+    let repeated: ClosedRange<Int64>?
+    private let zone: FastZone
+
+    /// More than the repeated minutes, and a multiple of every interval.
+    private static let shift: Int64 = 60
 
     // What the client does, in virtual nanoseconds.
     var addAt: Int64 = 0
@@ -31,8 +38,9 @@ struct ScheduleLedger {
     private var ended: Set<Int64> = []
     private var skipped: [ClosedRange<Int64>] = []
 
-    init(id: TaskID, spec: TaskSpec, interval: Int64) {
-        (self.id, self.spec, self.interval) = (id, spec, interval)
+    init(id: TaskID, spec: TaskSpec, interval: Int64, zone: FastZone, repeats: Bool) {
+        (self.id, self.spec, self.interval, self.zone) = (id, spec, interval, zone)
+        repeated = repeats ? zone.fold?.minutes : nil
     }
 
     // MARK: Events
@@ -62,16 +70,53 @@ struct ScheduleLedger {
 
     // MARK: Queries
 
+    /// The name of a run.
+    func minute(of due: DueTime) -> Int64 {
+        guard let repeated, due.isRepeat || due.minute.value > repeated.upperBound else {
+            return due.minute.value
+        }
+        return due.minute.value + Self.shift
+    }
+
+    /// The latest minute that is due.
+    func latestMinute(at time: WallTime) -> Int64 {
+        guard repeated != nil, let fold = zone.fold, fold.at <= time else {
+            return zone.latestMinute(at: time)
+        }
+        return zone.latestMinute(at: time, sinceFold: true) + Self.shift
+    }
+
+    /// When a minute is due, searched within a day of a time.
+    func instant(of due: Int64, near time: WallTime) -> WallTime {
+        var (early, late) = (time.milliseconds - 86_400_000, time.milliseconds + 86_400_000)
+        while late - early > 1 {
+            let middle = (early + late) / 2
+            let isDue = latestMinute(at: WallTime(milliseconds: middle)) >= due
+            if isDue { late = middle } else { early = middle }
+        }
+        return WallTime(milliseconds: late)
+    }
+
     func isSkipped(_ due: Int64) -> Bool { skipped.contains { $0.contains(due) } }
 
     /// The first run in a range of minutes that has neither ended nor been skipped.
     func firstUnaccounted(after first: Int64, through last: Int64) -> Int64? {
         stride(from: (first / interval + 1) * interval, through: last, by: Int(interval))
-            .first { !ended.contains($0) && !isSkipped($0) }
+            .first { exists($0) && !ended.contains($0) && !isSkipped($0) }
     }
 
     /// The runs that a skip of the run at `due` covers.
-    func dues(coveredBy skip: RunSkip, from due: Int64) -> ClosedRange<Int64> {
-        due...(skip.cause == .removed ? .max : due + Int64(skip.count - 1) * interval)
+    func dues(coveredBy skip: RunSkip, from due: DueTime) -> ClosedRange<Int64> {
+        var last = due
+        last.minute.value += Int64(skip.count - 1) * interval
+        guard skip.cause == .removed else { return minute(of: due)...minute(of: last) }
+        // The second runs are removed on their own.
+        guard due.isRepeat, let repeated else { return minute(of: due)...Int64.max }
+        return minute(of: due)...(repeated.upperBound + Self.shift)
+    }
+
+    /// Whether a name is not in the gap between the first and the second runs.
+    private func exists(_ due: Int64) -> Bool {
+        repeated.map { due <= $0.upperBound || due >= $0.lowerBound + Self.shift } ?? true
     }
 }

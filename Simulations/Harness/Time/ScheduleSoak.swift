@@ -41,7 +41,7 @@ package struct ScheduleSoak {
         var spec = TaskSpec(command: ["exit", "0"])
         (spec.name, spec.schedule) = ("each-minute", ScheduleSpec(cron: "* * * * *"))
         let request = ScheduleRequest.add(spec, id: schedule, ack: .majority, zone: .utc)
-        world.ask(world.machines[0], .schedule(request), for: .meddle)
+        world.ask(world.machines[0], schedule: request, for: .meddle)
         world.run(until: world.now + 2_000_000_000)
     }
 

@@ -10,6 +10,8 @@ package enum TimeActivity: String, Sendable, CaseIterable {
     case runStarted
     /// It has started again, as a new attempt.
     case runRestarted
+    /// A run has started for a minute that clocks show for the second time.
+    case runRepeated
     /// It has started beside an earlier run, which its schedule allows.
     case runOverlapped
     /// A run was lost with its node.

@@ -10,6 +10,8 @@ struct TimeWorkload {
         case tend(Int)
         /// A machine's wall clock jumps.
         case jump(Int)
+        /// A daemon reads its wall clock, as it does after each request about a schedule.
+        case readClock(Int)
     }
 
     /// Draws every choice about time.
@@ -74,7 +76,7 @@ struct TimeWorkload {
     }
 
     /// Draws a schedule, and when its client does what between `start` and `span` later.
-    mutating func drawSchedule(_ zone: FastZone, from start: Int64, span: Duration)
+    mutating func drawSchedule(_ zone: FastZone, from start: Int64, span: Duration, mayRepeat: Bool)
         -> ScheduleLedger
     {
         let interval = pick([1, 1, 1, 2, 3, 10] as [Int64])
@@ -86,12 +88,16 @@ struct TimeWorkload {
         spec.name = "schedule-\(schedules.count)"
         spec.resources = Resources(cpuMillis: 50, memoryBytes: 16 << 20)
         if random.happens(0.3) { spec.restart = .never }
+        let isWildcard = schedules.count % 3 != 2
         spec.schedule = ScheduleSpec(
-            cron: "*/\(interval) * * * *", zone: FastZone.name, overlap: pick([.forbid, .allow]),
+            cron: isWildcard ? "*/\(interval) * * * *" : "0-59/\(interval) 0-23 * * *",
+            zone: FastZone.name, overlap: pick([.forbid, .allow]),
             deadline: interval == 10 ? .seconds(10) : nil)
         func time(_ share: Double) -> Int64 { start + (span * share).nanoseconds }
         let addAt = time(0.2 * random.fraction())
-        var ledger = ScheduleLedger(id: drawID(at: addAt), spec: spec, interval: interval)
+        var ledger = ScheduleLedger(
+            id: drawID(at: addAt), spec: spec, interval: interval, zone: zone,
+            repeats: isWildcard && mayRepeat)
         ledger.addAt = addAt
         if random.happens(0.4) {
             let begin = 0.2 + 0.4 * random.fraction()

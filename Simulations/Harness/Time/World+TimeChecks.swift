@@ -10,8 +10,10 @@ extension World {
     }
 
     /// The latest minute that is due, this long after a virtual time.
-    private func latestMinute(at time: Int64, plus margin: Duration) -> Int64 {
-        timed.zone?.latestMinute(at: VirtualClock().wall(at: time) + margin) ?? 0
+    private func latestMinute(of schedule: ScheduleLedger, at time: Int64, plus margin: Duration)
+        -> Int64
+    {
+        schedule.latestMinute(at: VirtualClock().wall(at: time) + margin)
     }
 
     private func name(_ due: Int64, of schedule: ScheduleLedger) -> String {
@@ -27,24 +29,33 @@ extension World {
             let number = timed.schedules.firstIndex(where: { $0.id == spec.owningSchedule })
         else { return }
         timed.runs[task] = (number, spec)
-        guard let due = spec.dueMinute else { return }
         let schedule = timed.schedules[number]
+        guard let time = spec.due else { return }
+        let due = schedule.minute(of: time)
         var problem = timed.schedules[number].identify(task, due: due)
-        if due <= latestMinute(at: schedule.addAt, plus: .zero - slack - agreedLagMax) {
+        if time.isRepeat, schedule.repeated?.contains(time.minute.value) != true {
+            problem = "is the second of a minute that has only one"
+        }
+        if due <= latestMinute(of: schedule, at: schedule.addAt, plus: .zero - slack - agreedLagMax)
+        {
             problem = "was due before the schedule was added"
         }
         if let problem { checker.fail("\(name(due, of: schedule)) \(problem)", at: now) }
     }
 
     /// How far a node's agreed time may be behind most clocks: its own may be, by the tolerance.
-    ///
-    /// A node that was frozen gets old clock readings, and so lags by up to the tolerance as well.
-    private var agreedLagMax: Duration {
-        guard timed.wrongClocks.isEmpty else { return .seconds(13) }
-        return faults.has(.pause) || faults.has(.freeze) ? .seconds(10) : .zero
-    }
+    private var agreedLagMax: Duration { timed.wrongClocks.isEmpty ? .zero : .seconds(13) }
 
     // MARK: Containers
+
+    /// Each attempt of a scheduled run is told when the run was due.
+    func checkDueTime(in spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
+        guard let (number, _) = timed.runs[id.task], let time = spec.due else { return }
+        let schedule = timed.schedules[number]
+        let due = schedule.instant(of: schedule.minute(of: time), near: trueTime)
+        guard !spec.environment.contains("MAGPIE_DUE_TIME=\(due)") else { return }
+        checker.fail("\(machine.name) did not tell \(id) that it was due at \(due)", at: now)
+    }
 
     /// Nothing starts before its time, and a run starts only as its schedule allows.
     func checkTime(of id: ContainerID, on machine: Machine) {
@@ -59,7 +70,9 @@ extension World {
             checker.fail("\(machine.name) started the schedule \(id.task) itself", at: now)
         }
         guard let (number, spec) = timed.runs[id.task] else { return }
-        guard let due = spec.dueMinute else { return count(.manualRunStarted) }
+        guard let time = spec.due else { return count(.manualRunStarted) }
+        if time.isRepeat { count(.runRepeated) }
+        let due = timed.schedules[number].minute(of: time)
         let isFirst = timed.schedules[number].didStart(due, at: now)
         count(isFirst ? .runStarted : .runRestarted)
         let schedule = timed.schedules[number]
@@ -68,7 +81,7 @@ extension World {
         let problem: String? =
             if schedule.isSkipped(due) {
                 "although it is recorded as skipped"
-            } else if due > latestMinute(at: now, plus: slack) {
+            } else if due > latestMinute(of: schedule, at: now, plus: slack) {
                 "before it was due"
             } else if isOverlapping, schedule.spec.schedule?.overlap == .forbid {
                 "while another run of the schedule was running"
@@ -89,8 +102,8 @@ extension World {
             machines.allSatisfy({ $0.startedAt < pause.lowerBound })
         else { return false }
         let surelyPaused = latestMinute(
-            at: pause.upperBound, plus: .zero - slack - agreedLagMax)
-        return due > latestMinute(at: since, plus: slack)
+            of: schedule, at: pause.upperBound, plus: .zero - slack - agreedLagMax)
+        return due > latestMinute(of: schedule, at: since, plus: slack)
             && (pause.contains(now) || due <= surelyPaused)
     }
 
@@ -99,7 +112,7 @@ extension World {
         guard faults.kinds.isEmpty, let deadline = schedule.spec.schedule?.deadline else {
             return false
         }
-        return due <= latestMinute(at: now, plus: .seconds(-1) - deadline)
+        return due <= latestMinute(of: schedule, at: now, plus: .seconds(-1) - deadline)
     }
 
     // MARK: Closes
@@ -114,10 +127,12 @@ extension World {
         }
         guard let (number, spec) = timed.runs[close.task] else { return }
         historyChecker.ended(close.task, at: now)
-        if let skip = RunSkip(outcome), let due = spec.dueMinute {
+        if let skip = RunSkip(outcome), let due = spec.due {
             return checkSkip(skip, from: due, of: number)
         }
-        if let due = spec.dueMinute { timed.schedules[number].didEnd(due) }
+        if let due = spec.due.map(timed.schedules[number].minute) {
+            timed.schedules[number].didEnd(due)
+        }
         guard outcome.kind != .lost else {
             count(.runLost)
             return checker.closed(close.task, as: .lost)
@@ -129,10 +144,11 @@ extension World {
         checker.saw(status, wasCancelWished: false, by: "the lock", at: now)
     }
 
-    private func checkSkip(_ skip: RunSkip, from due: Int64, of number: Int) {
+    private func checkSkip(_ skip: RunSkip, from time: DueTime, of number: Int) {
         let schedule = timed.schedules[number]
-        let dues = schedule.dues(coveredBy: skip, from: due)
-        let latest = latestMinute(at: now, plus: slack)
+        let dues = schedule.dues(coveredBy: skip, from: time)
+        let due = dues.lowerBound
+        let latest = latestMinute(of: schedule, at: now, plus: slack)
         let isTrue: Bool
         switch skip.cause {
         case .removed: isTrue = schedule.removeAt ?? .max <= now
@@ -148,7 +164,9 @@ extension World {
         case .deadline:
             count(.skippedDeadline)
             let deadline = schedule.spec.schedule?.deadline
-            isTrue = deadline.map { due <= latestMinute(at: now, plus: slack - $0) } ?? false
+            isTrue =
+                deadline.map { due <= latestMinute(of: schedule, at: now, plus: slack - $0) }
+                ?? false
         }
         let subject =
             "the lock skipped \(skip.count) from \(name(due, of: schedule)) (\(skip.cause))"
@@ -190,18 +208,11 @@ extension World {
     /// Every run since a schedule was acknowledged has ended or is skipped, and so are all future ones.
     func auditSchedules() {
         for schedule in timed.schedules where arrayChecker.close(of: schedule.id) != nil {
-            let first = latestMinute(at: schedule.acknowledged ?? now, plus: slack)
-            let last = latestMinute(at: now, plus: slack) + schedule.interval
+            let first = latestMinute(of: schedule, at: schedule.acknowledged ?? now, plus: slack)
+            let last = latestMinute(of: schedule, at: now, plus: slack) + schedule.interval
             count(.scheduleAudited)
             guard let due = schedule.firstUnaccounted(after: first, through: last) else { continue }
             checker.fail("\(name(due, of: schedule)) has neither run nor been skipped", at: now)
         }
-    }
-}
-
-extension TaskSpec {
-    /// The minute at which this scheduled run is due.
-    fileprivate var dueMinute: Int64? {
-        if case .run(_, _, let due) = scheduleRole { due.value } else { nil }
     }
 }

@@ -19,7 +19,8 @@ extension World {
             periodMin: .seconds(1) * scale, using: &timed.random)
         timed.zone = zone
         for number in 0..<3 + timed.random.index(below: 3) {
-            let schedule = timed.drawSchedule(zone, from: now, span: span)
+            let schedule = timed.drawSchedule(
+                zone, from: now, span: span, mayRepeat: scenario.features >= .release3)
             timed.schedules.append(schedule)
             queue.insert(.time(.tend(number)), at: schedule.addAt)
         }
@@ -43,6 +44,8 @@ extension World {
     func perform(_ step: TimeWorkload.Step) {
         switch step {
         case .tend(let number): tend(number)
+        case .readClock(let index):
+            tell(machines[index], .wallClock(machines[index].clock.wall(at: now)))
         case .jump(let index):
             guard isSafetyPhase else { return }
             let machine = machines[index]
@@ -57,6 +60,12 @@ extension World {
     /// The rules of a zone, as a machine's time zone database has them.
     func zoneRules(named name: String) -> ZoneRules? {
         name == FastZone.name ? timed.zone?.rules : name == "UTC" ? .utc : nil
+    }
+
+    /// Sends a request about a schedule to a daemon.
+    func ask(_ machine: Machine, schedule request: ScheduleRequest, for purpose: Clients.Purpose) {
+        ask(machine, .schedule(request), for: purpose)
+        queue.insert(.time(.readClock(machine.index)), at: max(now, machine.frozenUntil) + 1_000)
     }
 
     /// What a node knows of a schedule.
@@ -106,7 +115,7 @@ extension World {
         } else {
             return
         }
-        ask(machine, .schedule(request), for: .meddle)
+        ask(machine, schedule: request, for: .meddle)
     }
 
     /// Where ended tasks are dropped after seconds, a client stays with its node, as for a task.
@@ -118,7 +127,7 @@ extension World {
         timed.schedules[number].machine = machine.index
         let request = ScheduleRequest.add(
             schedule.spec, id: schedule.id, ack: .copies(2), zone: zone.rules)
-        ask(machine, .schedule(request), for: .addSchedule(number))
+        ask(machine, schedule: request, for: .addSchedule(number))
     }
 
     func count(_ activity: TimeActivity) { counts.time[activity, default: 0] += 1 }

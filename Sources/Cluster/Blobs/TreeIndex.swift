@@ -64,6 +64,7 @@ struct TreeIndex: Sendable {
     private var tasksWithFiles: Set<TaskID> = []
     private var arraysAndDependents: Set<TaskID> = []
     private var timedTasks: Set<TaskID> = []
+    private var release3Tasks: Set<TaskID> = []
     /// How often each submitter's records name each tree.
     private var claims: [Claim: Int32] = [:]
     /// The arrays whose result pages, which have no submitter, came before their own record.
@@ -76,6 +77,7 @@ struct TreeIndex: Sendable {
 
     /// The level that a node needs to understand every task in the table.
     var requiredFeatures: FeatureLevel {
+        guard release3Tasks.isEmpty else { return .release3 }
         guard timedTasks.isEmpty else { return .schedules }
         guard arraysAndDependents.isEmpty else { return .arrays }
         return tasksWithFiles.isEmpty ? .initial : .files
@@ -97,6 +99,7 @@ struct TreeIndex: Sendable {
         if spec.files != nil { tasksWithFiles.insert(task) }
         if spec.array != nil || !spec.dependencies.isEmpty { arraysAndDependents.insert(task) }
         if spec.requiredFeatures == .schedules { timedTasks.insert(task) }
+        if spec.requiredFeatures == .release3 { release3Tasks.insert(task) }
         if unclaimed.remove(task) != nil { claimParts(of: task, for: spec.submitter) }
         var changed = name(TreeIndex.references(of: record), in: record, table)
         guard case .results(let array, _) = spec.arrayRole, let chunks = unpaged[array] else {
@@ -117,6 +120,7 @@ struct TreeIndex: Sendable {
         tasksWithFiles.remove(task)
         arraysAndDependents.remove(task)
         timedTasks.remove(task)
+        release3Tasks.remove(task)
         if let entry = entries[task], let number = entry.chunk, table.record(entry.owner) != nil,
             entry.references.contains(where: { $0.role != .inputs }),
             !table.isPaged(ChunkID(array: entry.owner, number: number)),

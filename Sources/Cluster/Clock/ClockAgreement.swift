@@ -26,6 +26,10 @@ struct ClockAgreement: Sendable {
     private var readings = ClockReadings()
     private var alarms: [ClockUser: WallTime] = [:]
     private var lastPoll: Instant?
+    /// When this node's own clock was last read.
+    private var lastOwnReading: Instant?
+    /// When `refresh` was last called.
+    private var refreshed: Instant?
     private var retryWait = ClockAgreement.retryMin
     /// When to warn next, while the clocks differ.
     private var nextWarning: Instant?
@@ -50,6 +54,13 @@ struct ClockAgreement: Sendable {
     /// This node's clock was read again, and had moved by this much against the monotonic clock.
     mutating func clockRead(jump: Duration, at now: Instant) {
         if max(jump, .zero - jump) > ClockReadings.tolerance { retryWait = Self.retryMin }
+        lastOwnReading = now
+        stepSoon(at: now)
+    }
+
+    /// Polls the peers anew, until enough have answered for `reached(since:own:at:)`.
+    mutating func refresh(at now: Instant) {
+        (refreshed, lastPoll, retryWait) = (now, nil, Self.retryMin)
         stepSoon(at: now)
     }
 
@@ -61,7 +72,7 @@ struct ClockAgreement: Sendable {
         case .query(let sent): return [.send(clock: .answer(own, sent: sent), to: peer)]
         case .answer(let time, let sent):
             guard sent <= now, now - sent <= Self.roundTripMax else { return [] }
-            readings.record(time, of: peer, at: now)
+            readings.record(time, of: peer, asked: sent, at: now)
             stepSoon(at: now)
             return []
         }
@@ -75,8 +86,10 @@ struct ClockAgreement: Sendable {
         lastVerdict = verdict
         var actions = warn(of: verdict, at: now)
         let reached = reached(own: own, at: now)
-        if reached != nil { retryWait = Self.retryMin }
-        var wait: Duration { reached == nil ? retryWait : Self.pollInterval }
+        let isSettled =
+            reached != nil && self.verdict(on: own, at: now, askedSince: refreshed).reached != nil
+        if isSettled { retryWait = Self.retryMin }
+        var wait: Duration { isSettled ? Self.pollInterval : retryWait }
         if lastPoll.map({ $0 + wait <= now }) ?? true {
             actions += panel.peers.map { .send(clock: .query(sent: now), to: $0) }
             lastPoll = now
@@ -102,7 +115,18 @@ struct ClockAgreement: Sendable {
 
     /// The latest time that this node's clock and most others have passed; `nil` unless they agree.
     func reached(own: WallTime, at now: Instant) -> WallTime? {
-        if case .agreed(let reached) = verdict(on: own, at: now) { reached } else { nil }
+        verdict(on: own, at: now).reached
+    }
+
+    /// The same, but by clocks that were all read after `start`; `nil` until they are.
+    ///
+    /// A reading counts from its arrival, so one that has waited for a frozen node lags. One that was
+    /// taken after `start` at least shows no earlier time than that.
+    func reached(since start: Instant, own: WallTime, at now: Instant) -> WallTime? {
+        guard let time = reached(own: own, at: now) else { return nil }
+        guard !mutation.isOn(.trustsOldClockReadings) else { return time }
+        guard let lastOwnReading, lastOwnReading > start else { return nil }
+        return verdict(on: own, at: now, askedSince: start).reached
     }
 
     /// Why no time counts as reached, as a clause about the node; `nil` when the clocks agree.
@@ -124,8 +148,11 @@ struct ClockAgreement: Sendable {
 
     // MARK: Rules
 
-    private func verdict(on own: WallTime, at now: Instant) -> ClockReadings.Verdict {
-        mutation.isOn(.trustsOwnClock) ? .agreed(reached: own) : readings.verdict(on: own, at: now)
+    private func verdict(on own: WallTime, at now: Instant, askedSince start: Instant? = nil)
+        -> ClockReadings.Verdict
+    {
+        guard !mutation.isOn(.trustsOwnClock) else { return .agreed(reached: own) }
+        return readings.verdict(on: own, at: now, askedSince: start)
     }
 
     /// The millisecond keeps a user that sets a past alarm again and again from a busy loop.

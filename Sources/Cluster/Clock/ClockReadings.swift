@@ -13,6 +13,8 @@ struct ClockReadings: Sendable {
         case differs(by: Duration, peerCount: Int)
         /// Too few peers have answered.
         case unknown
+
+        var reached: WallTime? { if case .agreed(let time) = self { time } else { nil } }
     }
 
     /// How far apart two clocks may be and still agree.
@@ -24,7 +26,7 @@ struct ClockReadings: Sendable {
 
     private(set) var panel: ClockPanel?
     private var panelChosen = Instant.zero
-    private var readings: [(peer: NodeID, clock: WallClock, taken: Instant)] = []
+    private var readings: [(peer: NodeID, clock: WallClock, asked: Instant, taken: Instant)] = []
 
     /// Changes the panel, or confirms it.
     mutating func use(_ new: ClockPanel, at now: Instant) {
@@ -34,20 +36,20 @@ struct ClockReadings: Sendable {
         readings.removeAll { !new.peers.contains($0.peer) }
     }
 
-    /// Takes in a peer's answer.
-    mutating func record(_ time: WallTime, of peer: NodeID, at now: Instant) {
+    /// Takes in a peer's answer to the query that was sent at `asked`.
+    mutating func record(_ time: WallTime, of peer: NodeID, asked: Instant, at now: Instant) {
         guard panel?.peers.contains(peer) == true else { return }
         readings.removeAll { $0.peer == peer }
-        readings.append((peer, WallClock(time, at: now), now))
+        readings.append((peer, WallClock(time, at: now), asked, now))
     }
 
-    /// Compares this node's clock with the readings.
-    func verdict(on own: WallTime, at now: Instant) -> Verdict {
+    /// Compares this node's clock with the readings, or with those that were asked for since `start`.
+    func verdict(on own: WallTime, at now: Instant, askedSince start: Instant? = nil) -> Verdict {
         guard let panel, panel.hasQuorum, now - panelChosen <= ClockReadings.lifetime else {
             return .unknown
         }
         let times = readings.filter { isCutOff || now - $0.taken <= ClockReadings.lifetime }
-            .map { $0.clock.time(at: now) }
+            .filter { $0.asked >= start ?? $0.asked }.map { $0.clock.time(at: now) }
         let size = 1 + max(panel.peers.count, times.count) + panel.absentVoterCount
         func isClose(_ time: WallTime) -> Bool {
             max(own - time, time - own) <= ClockReadings.tolerance

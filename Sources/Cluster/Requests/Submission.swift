@@ -27,7 +27,10 @@ struct Submission: Sendable {
         var resolved = try Submission.resolvingImage(of: requested, known: known, catalog)
         // A repeat may come under another token, and older nodes record no submitter.
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
-        if let start = known?.schedule?.start { resolved.schedule?.start = start }
+        if let first = known?.schedule {
+            resolved.schedule?.start = first.start
+            resolved.schedule?.repeatsAfter = first.repeatsAfter
+        }
         if known == nil { try resolved.checkPlace(as: task, in: table) }
         if known == nil { try resolved.checkRetriedParents(table, features) }
         spec = try resolved.resolvingParents(as: task, known: known, table)
@@ -114,6 +117,7 @@ struct Submission: Sendable {
 extension TaskSpec {
     /// The level that a node needs to understand the task.
     var requiredFeatures: FeatureLevel {
+        guard schedule?.repeatsAfter == nil, due?.isRepeat != true else { return .release3 }
         guard scheduleRole == nil, notBefore == nil else { return .schedules }
         guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
         return files == nil ? .initial : .files

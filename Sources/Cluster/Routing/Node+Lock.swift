@@ -90,7 +90,8 @@ extension Node {
             && gate.mayUseGrant(for: record) && run.isUsable
         let actions = scheduler.granted(
             claim, session, count, record, membership, isUsable: isUsable,
-            failure: failure)
+            failure: failure
+        ).map { schedules.addingDueTime(to: $0, table) }
         perform(scheduler.timeGrant(of: claim, at: now) + actions, at: now, emit: emit)
     }
 

@@ -20,6 +20,9 @@ extension Node {
     /// Why the cluster takes no schedules; `nil` when it does.
     package var schedulesRefusal: Refusal? { features.refusal(of: .schedules) }
 
+    /// Whether every member can run a schedule through a repeated hour.
+    package var mayRepeatRuns: Bool { features.isOpen(.release3) }
+
     func scheduleContext(at now: Instant) -> ScheduleContext {
         ScheduleContext(clock, scheduler.stealer.ring, lifecycle, configuration, at: now)
     }
@@ -29,7 +32,9 @@ extension Node {
     {
         if case .add = request, let refusal = schedulesRefusal { throw refusal }
         if lifecycle.hasHandedOver { throw .leavingNode }
-        let plan = try schedules.requests.plan(request, id, table, scheduleContext(at: now))
+        let plan = try schedules.requests.plan(
+            request, id, table, scheduleContext(at: now), mayRepeat: mayRepeatRuns)
+        if case .held = plan { clock.agreement.refresh(at: now) }
         return switch plan {
         case .submit(let spec, let task, let ack):
             try submit(spec, as: task, ack: ack, for: id, at: now)

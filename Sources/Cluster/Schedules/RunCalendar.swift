@@ -12,10 +12,20 @@ struct RunCalendar: Equatable, Sendable {
     /// Fails if this version can't read the expression.
     init?(_ id: TaskID, _ schedule: ScheduleSpec) {
         guard let expression = try? CronExpression(schedule.cron) else { return nil }
+        self.init(RunNames(schedule: id), expression, start: schedule.start)
+    }
+
+    private init(_ names: RunNames, _ expression: CronExpression, start: LocalMinute) {
+        self.names = names
         self.expression = expression
-        names = RunNames(schedule: id)
-        start = schedule.start
+        self.start = start
         first = expression.count(after: LocalMinute(0), through: start) + 1
+    }
+
+    /// The calendar of a repeated hour's second runs, from one of them on.
+    func repeats(from match: LocalMinute) -> RunCalendar {
+        let names = RunNames(schedule: names.schedule, areRepeats: true)
+        return RunCalendar(names, expression, start: LocalMinute(match.value - 1))
     }
 
     /// When a run is due; `nil` before the first run and after the last.
@@ -54,7 +64,10 @@ struct RunCalendar: Equatable, Sendable {
         -> TaskRecord.Submission
     {
         var spec = spec
-        spec.scheduleRole = .run(schedule: names.schedule, number: sequence - first + 1, due: due)
+        spec.scheduleRole =
+            names.areRepeats
+            ? .repeatedRun(schedule: names.schedule, due: due)
+            : .run(schedule: names.schedule, number: sequence - first + 1, due: due)
         return TaskRecord.Submission(birth: names.birth(sequence), spec: spec, submitted: time)
     }
 }

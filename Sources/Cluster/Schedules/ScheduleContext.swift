@@ -13,6 +13,7 @@ struct ScheduleContext {
     /// Whether the node takes work; one that is leaving writes no runs.
     let isActive: Bool
     let mutation: NodeMutation?
+    private let agreement: ClockAgreement
 
     init(
         _ clock: NodeClock, _ ring: CandidateRing, _ lifecycle: Lifecycle,
@@ -25,5 +26,11 @@ struct ScheduleContext {
         disagreement = agreedTime == nil ? clock.disagreement(at: now) : nil
         isActive = lifecycle.phase == .active
         mutation = configuration.mutation
+        agreement = clock.agreement
+    }
+
+    /// The agreed time by clocks that were read after an instant; `nil` until they are.
+    func agreedTime(since start: Instant) -> WallTime? {
+        agreement.reached(since: start, own: wall, at: now)
     }
 }

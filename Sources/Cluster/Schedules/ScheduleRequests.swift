@@ -3,8 +3,8 @@ import Model
 
 /// Turns clients' requests about schedules into submissions and changes of the table.
 ///
-/// Adding and resuming record the present time, and a wrong one would suppress future runs. So they
-/// wait here until this node's clock is known to agree with the others.
+/// Adding and resuming record the present time. A late one would suppress future runs, and an early one
+/// would start past runs. So they wait here until the clocks have been read anew, and agree.
 struct ScheduleRequests: Sendable {
     /// What a request comes to.
     enum Plan {
@@ -18,7 +18,7 @@ struct ScheduleRequests: Sendable {
     private struct Held: Sendable {
         let id: RequestID
         let request: ScheduleRequest
-        let until: Instant
+        let since: Instant
     }
 
     /// How many requests may wait.
@@ -27,25 +27,31 @@ struct ScheduleRequests: Sendable {
     private static let clockWait: Duration = .seconds(5)
 
     private var held: [Held] = []
+    /// The agreed time for each request that was just released.
+    private var released: [RequestID: WallTime] = [:]
 
     var isEmpty: Bool { held.isEmpty }
 
-    /// Checks a request, and says what to do for it.
+    /// Checks a request, and says what to do for it; `mayRepeat` if all members can run repeated hours.
     mutating func plan(
         _ request: ScheduleRequest, _ id: RequestID, _ table: TableReplica,
-        _ context: ScheduleContext
+        _ context: ScheduleContext, mayRepeat: Bool
     ) throws(Refusal) -> Plan {
+        let time = released.removeValue(forKey: id)
         switch request {
         case .add(var spec, let task, let ack, let zone):
             try spec.checkSchedule()
-            guard let time = context.agreedTime else { return try hold(request, id, context.now) }
+            guard let time else { return try hold(request, id, context.now) }
             spec.schedule?.start = zone.latestDue(at: time)
+            let expression = spec.schedule.flatMap { try? CronExpression($0.cron) }
+            let repeats = mayRepeat && zone != .utc && expression?.isWildcard == true
+            spec.schedule?.repeatsAfter = repeats ? time : nil
             return .submit(spec, id: task, ack: ack)
         case .pause(let schedule):
             return .setPause(schedule, try table.liveSchedule(schedule).pause.paused)
         case .resume(let schedule):
             let register = try table.liveSchedule(schedule).pause
-            guard !register.isPaused || context.agreedTime != nil else {
+            guard !register.isPaused || time != nil else {
                 return try hold(request, id, context.now)
             }
             return .setPause(schedule, register.resumed(at: context.wall))
@@ -61,17 +67,20 @@ struct ScheduleRequests: Sendable {
 
     /// Lets the requests go on once the clocks agree, and refuses those that have waited in vain.
     mutating func release(_ context: ScheduleContext) -> [Action] {
-        let isAgreed = context.agreedTime != nil
-        let over = held.prefix { isAgreed || $0.until <= context.now }
-        guard !over.isEmpty else { return [] }
-        held.removeFirst(over.count)
-        if isAgreed { return over.map { .serve($0.id, $0.request) } }
-        let cause = context.disagreement ?? "its clock is not checked yet"
-        let refusal = Refusal(
-            .unavailable,
-            "this node can't tell from when the schedule counts: \(cause); check its clock and "
-                + "its connection to the other nodes, or use another node")
-        return over.map { .refuse($0.id, refusal) }
+        released = [:]
+        var actions: [Action] = []
+        for request in held {
+            if let time = context.agreedTime(since: request.since) {
+                released[request.id] = time
+                actions.append(.serve(request.id, request.request))
+            } else if request.since + Self.clockWait <= context.now {
+                actions.append(.refuse(request.id, .unknownTime(context.disagreement)))
+            } else {
+                break
+            }
+        }
+        held.removeFirst(actions.count)
+        return actions
     }
 
     private mutating func hold(_ request: ScheduleRequest, _ id: RequestID, _ now: Instant)
@@ -80,7 +89,7 @@ struct ScheduleRequests: Sendable {
         guard held.count < Self.countMax else {
             throw Refusal(.overloaded, "too many requests about schedules wait; try again later")
         }
-        held.append(Held(id: id, request: request, until: now + Self.clockWait))
+        held.append(Held(id: id, request: request, since: now))
         return .held(until: now + Self.clockWait)
     }
 }
@@ -98,6 +107,14 @@ extension Refusal {
     /// For a plain submission of a schedule, or of one of its runs.
     static let scheduleAsTask = Refusal(
         .invalid, "a schedule or its run can't be submitted as a task; use `client schedule`")
+
+    fileprivate static func unknownTime(_ disagreement: String?) -> Refusal {
+        let cause = disagreement ?? "too few other nodes have confirmed its clock"
+        return Refusal(
+            .unavailable,
+            "this node can't tell from when the schedule counts: \(cause); check its clock and "
+                + "its connection to the other nodes, or use another node")
+    }
 
     fileprivate static func noSchedule(_ id: TaskID) -> Refusal {
         Refusal(.notFound, "there is no schedule \(id) on this node; see `client schedule list`")

@@ -23,21 +23,23 @@ extension ScheduleStatus {
             obstacle = rules.obstacle
             return
         }
-        let latest = max(zone.latestDue(at: rules.time ?? context.wall), rules.calendar.start)
-        nextRun = rules.calendar.expression.next(after: latest).map(zone.instant)
+        let time = max(rules.time ?? context.wall, zone.instant(of: rules.calendar.start))
+        nextRun = rules.timetable?.next(after: time)
         obstacle =
             context.disagreement.map { "this node starts no run: \($0)" }
-            ?? ScheduleStatus.blockingRun(rules, next: next, latest: latest)
+            ?? ScheduleStatus.blockingRun(rules, next: next, at: time)
     }
 
     /// Names the run behind which a due one waits, if one does.
-    private static func blockingRun(_ rules: RunRules, next: UInt64, latest: LocalMinute) -> String?
-    {
-        guard let due = rules.calendar.due(next),
-            let run = rules.table.record(rules.calendar.names.id(due: due)), run.outcome == nil
+    private static func blockingRun(_ rules: RunRules, next: UInt64, at time: WallTime) -> String? {
+        let planned = rules.nextRun(from: next, isOverlapAllowed: rules.policy.overlap == .allow)
+        guard let run = planned.flatMap({ rules.table.record($0.id) }), run.outcome == nil,
+            let due = run.due
         else { return nil }
         if run.awaitsVerdict { return rules.verdict(of: run, due: due, mutation: nil).obstacle }
-        guard rules.calendar.count(from: due, through: latest) > 1 else { return nil }
+        guard let following = rules.timetable?.next(after: due),
+            let dueTime = rules.zone?.instant(of: following), dueTime <= time
+        else { return nil }
         let verb = rules.policy.overlap == .forbid ? "end" : "start"
         return "a run is due, and waits for run \(run.id) to \(verb)"
     }
@@ -47,11 +49,10 @@ extension ScheduleStatus.LastRun {
     fileprivate init?(_ rules: RunRules, next: UInt64) {
         let runs = rules.table.runs(of: rules.schedule.id)
         let run = runs.last { $0.due != nil && $0.isListed }
-        guard let due = run?.due ?? (rules.isRemoved ? nil : rules.calendar.due(next - 1)) else {
-            return nil
-        }
+        let settled = rules.isRemoved ? nil : rules.calendar.due(next - 1)
+        guard let due = run?.due ?? settled.map({ DueTime($0) }) else { return nil }
         self.init(
-            due: due, time: rules.zone?.instant(of: due), task: run?.id, state: run?.state,
+            due: due.minute, time: rules.zone?.instant(of: due), task: run?.id, state: run?.state,
             skip: run?.skip)
     }
 }

@@ -1,3 +1,4 @@
+import CRDT
 import Cron
 import Lock
 import Model
@@ -72,7 +73,7 @@ struct Schedules: Sendable {
 
     /// The driver has read a time zone.
     mutating func loaded(_ zone: String, _ rules: ZoneRules?, at now: Instant) -> [Action] {
-        if zones[zone] != rules {
+        if zones[zone] != rules || rules == nil {
             for id in tracked.keys.sorted() { ready.append(id) }
         }
         return zones.loaded(zone, rules, at: now)
@@ -123,6 +124,19 @@ struct Schedules: Sendable {
         }
     }
 
+    /// The action, with the due time in the environment if it runs one of a schedule's runs.
+    ///
+    /// A manual run is due when it is asked for.
+    func addingDueTime(to action: Action, _ table: TableReplica) -> Action {
+        guard case .supervisor(.run(var claim)) = action, let id = claim.spec.owningSchedule,
+            let run = table.record(claim.id.task)
+        else { return action }
+        let zone = table.record(id)?.spec.schedule.flatMap { zones[$0.zone] }
+        let time = run.due.flatMap { zone?.instant(of: $0) }
+        claim.spec = claim.spec.withDueTime(time ?? run.submitted)
+        return .supervisor(.run(claim))
+    }
+
     // MARK: Steps
 
     /// Whether there is a schedule to serve, or a request that may be able to go on.
@@ -151,7 +165,7 @@ struct Schedules: Sendable {
 
     /// Sets the clock's alarm for the earliest time that anything waits for.
     var alarm: Action {
-        .alarm(.schedules, requests.isEmpty ? alarms.values.min() : Self.onceClocksAgree)
+        .alarm(.schedules, alarms.values.min() ?? (requests.isEmpty ? nil : Self.never))
     }
 
     private mutating func step(_ id: TaskID, _ table: TableReplica, _ context: ScheduleContext)
@@ -203,13 +217,20 @@ struct Schedules: Sendable {
     /// its set of collected births.
     func skippedBirths(_ table: TableReplica, _ lock: LockNode) -> [BirthDot] {
         var births: [BirthDot] = []
+        func add(from sequence: UInt64, _ names: RunNames) {
+            let first = lock.firstUncollected(from: names.birth(sequence))
+            guard let last = table.lastCollected(from: first), last < RunNames.endSequence
+            else { return }
+            let sequences = (first.sequence...last).prefix(Self.reportedRunsMax - births.count)
+            births += sequences.map(names.birth)
+        }
         for record in table.scheduleRecords where births.count < Self.reportedRunsMax {
             guard let calendar = tracked[record.id]?.calendar else { continue }
-            let first = lock.firstUncollected(from: calendar.names.birth(calendar.first))
-            guard let last = table.lastCollected(from: first), last < RunNames.endSequence
-            else { continue }
-            let sequences = (first.sequence...last).prefix(Self.reportedRunsMax - births.count)
-            births += sequences.map(calendar.names.birth)
+            add(from: calendar.first, calendar.names)
+            let repeats = RunNames(schedule: record.id, areRepeats: true)
+            for hour in table.collected.intervals(of: repeats.origin) {
+                add(from: hour.lowerBound, repeats)
+            }
         }
         return births
     }
@@ -220,8 +241,10 @@ struct Schedules: Sendable {
         guard let record = table.record(id), let policy = record.spec.schedule,
             let calendar = tracked[id]?.calendar
         else { return nil }
+        let zone = zones[policy.zone]
         return RunRules(
-            schedule: record, policy: policy, calendar: calendar, zone: zones[policy.zone],
-            time: context.agreedTime, table: table)
+            schedule: record, policy: policy, calendar: calendar, zone: zone,
+            awaitsZone: zone == nil && !zones.isMissing(policy.zone), time: context.agreedTime,
+            table: table)
     }
 }

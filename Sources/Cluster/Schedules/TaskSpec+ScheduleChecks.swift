@@ -61,7 +61,7 @@ extension TaskSpec {
                 .overloaded,
                 "the schedule has \(open.count) manual runs that have not ended; try again when "
                     + "some have")
-        case .run, nil: break
+        case .run, .repeatedRun, nil: break
         }
     }
 

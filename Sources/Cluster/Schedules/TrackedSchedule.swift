@@ -28,8 +28,8 @@ struct TrackedSchedule: Sendable {
     let calendar: RunCalendar
     /// The sequence of the lowest run that later ones must wait for.
     private(set) var next: UInt64
-    /// Since when there is something to write for that run.
-    private var neededSince: Instant?
+    /// Since when there is something to write, and for which run or schedule.
+    private var needed: (task: TaskID, since: Instant)?
     private var closeRetry = RetryTimer()
     /// Until when each queued manual run is held back.
     private var manualHolds: [TaskID: Instant] = [:]
@@ -59,13 +59,13 @@ struct TrackedSchedule: Sendable {
         if !rules.schedule.pause.isPaused { step.wake(at: Schedules.never) }
         let isOverlapAllowed =
             rules.policy.overlap == .allow || context.mutation.isOn(.startsOverlappingRuns)
-        let unsettled = calendar.firstUnsettled(
-            from: next, isOverlapAllowed: isOverlapAllowed, rules.table)
-        if unsettled != next { (next, neededSince) = (unsettled, nil) }
-        if let due = calendar.due(next),
+        next = calendar.firstUnsettled(from: next, isOverlapAllowed: isOverlapAllowed, rules.table)
+        // Only the zone says whether a repeated hour comes first, which a removal must close too.
+        guard rules.policy.repeatsAfter == nil || !rules.awaitsZone else { return step }
+        if let run = rules.nextRun(from: next, isOverlapAllowed: isOverlapAllowed),
             !(rules.isRemoved && context.mutation.isOn(.removesScheduleOnFlag))
         {
-            writeRun(due: due, rules, context, &step)
+            write(run, rules, context, &step)
         } else {
             close(rules.schedule, context, &step)
         }
@@ -94,31 +94,33 @@ struct TrackedSchedule: Sendable {
     ///
     /// A paused schedule writes nothing: one skip records all its runs when it is resumed. A removed
     /// one writes its next run at once, because only the close of that run stops a stale node.
-    private mutating func writeRun(
-        due: LocalMinute, _ rules: RunRules, _ context: ScheduleContext, _ step: inout Step
+    private mutating func write(
+        _ run: PlannedRun, _ rules: RunRules, _ context: ScheduleContext, _ step: inout Step
     ) {
-        let id = calendar.names.id(due: due)
+        let id = run.id
         guard rules.table.record(id) == nil else { return }
         var submitted = context.wall
         if !rules.isRemoved {
-            guard !rules.schedule.pause.isPaused, let dueTime = rules.zone?.instant(of: due) else {
-                return neededSince = nil
+            guard !rules.schedule.pause.isPaused, let dueTime = rules.zone?.instant(of: run.due)
+            else {
+                return needed = nil
             }
             guard let time = rules.time, dueTime <= time else {
-                neededSince = nil
+                needed = nil
                 return step.wake(at: dueTime)
             }
             submitted = dueTime
         }
-        guard isTurn(context, &step) else { return }
-        let run = calendar.submission(next, due: due, spec: rules.schedule.spec, time: submitted)
-        step.actions.append(.table(.schedule(ScheduleWrite(kind: .run(id, run)))))
+        guard isTurn(for: id, context, &step) else { return }
+        let submission = run.calendar.submission(
+            run.sequence, due: run.minute, spec: rules.schedule.spec, time: submitted)
+        step.actions.append(.table(.schedule(ScheduleWrite(kind: .run(id, submission)))))
     }
 
     private mutating func close(
         _ record: TaskRecord, _ context: ScheduleContext, _ step: inout Step
     ) {
-        guard isTurn(context, &step) else { return }
+        guard isTurn(for: record.id, context, &step) else { return }
         if closeRetry.due == nil || closeRetry.expires(at: context.now) {
             let outcome = TaskOutcome(kind: .canceled)
             step.actions.append(.lock(.close(record.id, nil, outcome, birth: record.birth)))
@@ -128,9 +130,11 @@ struct TrackedSchedule: Sendable {
     }
 
     /// Whether this node's turn has come; if not, sets a wake-up.
-    private mutating func isTurn(_ context: ScheduleContext, _ step: inout Step) -> Bool {
-        let since = neededSince ?? context.now
-        neededSince = since
+    private mutating func isTurn(for task: TaskID, _ context: ScheduleContext, _ step: inout Step)
+        -> Bool
+    {
+        let since = needed.flatMap { $0.task == task ? $0.since : nil } ?? context.now
+        needed = (task, since)
         let place = context.ring.place(for: calendar.names.schedule)
         let turn = since + Self.backupDelay * (place.bitWidth - place.leadingZeroBitCount)
         if turn <= context.now, context.isActive { return true }

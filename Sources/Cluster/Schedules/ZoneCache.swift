@@ -18,6 +18,11 @@ struct ZoneCache: Sendable {
 
     subscript(name: String) -> ZoneRules? { entries[name]?.rules }
 
+    /// Whether the driver has answered that the machine lacks a zone.
+    func isMissing(_ name: String) -> Bool {
+        entries[name].map { $0.rules == nil && $0.expires != nil } ?? false
+    }
+
     /// Asks the driver for a zone, unless that was done before.
     mutating func need(_ name: String) -> [Action] {
         guard entries[name] == nil else { return [] }

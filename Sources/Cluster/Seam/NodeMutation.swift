@@ -52,6 +52,8 @@ package enum NodeMutation: String, MutationSwitch {
     case firesPausedRuns
     /// Goes by its own wall clock, whatever its peers' clocks show.
     case trustsOwnClock
+    /// Adds or resumes a schedule by clock readings from before the request, which lag after a freeze.
+    case trustsOldClockReadings
     /// Starts a delayed task at once.
     case ignoresStartTime
     /// Takes work again after a restart, although it was drained.

@@ -254,6 +254,9 @@ extension TaskRecord.Submission {
         let start = spec.schedule?.start.value ?? .max
         let otherStart = other.spec.schedule?.start.value ?? .max
         guard start == otherStart else { return start < otherStart }
+        let repeats = spec.schedule?.repeatsAfter?.milliseconds ?? .max
+        let otherRepeats = other.spec.schedule?.repeatsAfter?.milliseconds ?? .max
+        guard repeats == otherRepeats else { return repeats < otherRepeats }
         return encoded.lexicographicallyPrecedes(other.encoded)
     }
 }

@@ -182,6 +182,8 @@ final class NodeDriver: @unchecked Sendable {
             replies[id] = promise
             if case .leave = request { endDaemon(after: promise.futureResult) }
             handle(.request(id, request))
+            // Such a request may wait for the next reading of the clock.
+            if case .schedule = request { handle(.wallClock(NodeDriver.wallTime)) }
             return promise.futureResult
         }.get()
     }

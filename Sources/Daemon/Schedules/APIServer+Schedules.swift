@@ -75,10 +75,12 @@ extension APIServer {
             ScheduleSpec(
                 cron: cron, zone: parameters.get("time_zone") ?? "UTC"))
         if let refusal = try await driver.read({ $0.schedulesRefusal }) { throw refusal }
+        let mayRepeat = try await driver.read { $0.mayRepeatRuns }
+        let now = NodeDriver.wallTime
+        let timetable = Timetable(
+            expression, in: zone, repeatsAfter: mayRepeat && expression.isWildcard ? now : nil)
         // Matches that daylight saving time skips are all due at one instant.
-        let times = sequence(first: NodeDriver.wallTime) { time in
-            expression.next(after: zone.latestDue(at: time)).map(zone.instant)
-        }
+        let times = sequence(first: now) { timetable.next(after: $0) }
         return try json(times.dropFirst().prefix(APIServer.previewCount).map(Quantities.text))
     }
 
@@ -98,7 +100,7 @@ extension APIServer {
     private func addSchedule(_ request: Request) async throws -> Response {
         let body: AddScheduleRequest = try await decode(request)
         let times = try body.schedule()
-        let (_, zone) = try read(times)
+        let (expression, zone) = try read(times)
         var spec = try await authorized(try body.spec.spec())
         spec.schedule = times
         let add = ScheduleRequest.add(
@@ -107,8 +109,18 @@ extension APIServer {
             throw Refusal(.unavailable, "the schedule was not confirmed; try again")
         }
         try await authorize(newID: id)
-        let notices = try await notices(
+        var notices = try await notices(
             try await announcedWait(of: id), copies: copies, asked: body.ack)
+        let repeats = try await driver.read { $0.spec(of: id)?.schedule?.repeatsAfter != nil }
+        if expression.isWildcard, !repeats,
+            Timetable(expression, in: zone, repeatsAfter: nil)
+                .hasRepeatedMatch(after: NodeDriver.wallTime)
+        {
+            notices.append(
+                "this schedule will not run during the hour that repeats when clocks go back, "
+                    + "because some nodes run a version before 0.3.0; after upgrading them, remove "
+                    + "it and add it again")
+        }
         let reply = AddScheduleReply(
             schedule: try await view(ofSchedule: id), copies: copies,
             notice: notices.isEmpty ? nil : notices.joined(separator: "; "))

@@ -6,6 +6,8 @@ package indirect enum ScheduleRole: Hashable, Sendable {
     case run(schedule: TaskID, number: UInt64, due: LocalMinute)
     /// A run that a user has asked for.
     case manualRun(schedule: TaskID)
+    /// The run for a match that clocks show for the second time; needs `FeatureLevel.release3`.
+    case repeatedRun(schedule: TaskID, due: LocalMinute)
 }
 
 extension TaskSpec {
@@ -18,9 +20,27 @@ extension TaskSpec {
     /// The schedule that this is a run of.
     package var owningSchedule: TaskID? {
         switch scheduleRole {
-        case .run(let schedule, _, _), .manualRun(let schedule): schedule
+        case .run(let schedule, _, _), .manualRun(let schedule), .repeatedRun(let schedule, _):
+            schedule
         case .schedule, nil: nil
         }
+    }
+
+    /// The local time at which this is due, if it is a scheduled run.
+    package var due: DueTime? {
+        switch scheduleRole {
+        case .run(_, _, let minute): DueTime(minute)
+        case .repeatedRun(_, let minute): DueTime(minute, isRepeat: true)
+        case .schedule, .manualRun, nil: nil
+        }
+    }
+
+    /// The spec with the variable that tells a run when it was due; the user's own setting wins.
+    package func withDueTime(_ time: WallTime) -> TaskSpec {
+        guard owningSchedule != nil else { return self }
+        var spec = self
+        spec.environment.insert("MAGPIE_DUE_TIME=\(time)", at: 0)
+        return spec
     }
 }
 
@@ -39,6 +59,10 @@ extension ScheduleRole: WireCodable {
         case .manualRun(let schedule):
             writer.byte(3)
             schedule.encode(into: &writer)
+        case .repeatedRun(let schedule, let due):
+            writer.byte(4)
+            schedule.encode(into: &writer)
+            due.encode(into: &writer)
         }
     }
 
@@ -52,6 +76,9 @@ extension ScheduleRole: WireCodable {
             guard number > 0 else { throw .malformed }
             self = .run(schedule: schedule, number: number, due: try LocalMinute(from: &reader))
         case 3: self = .manualRun(schedule: try TaskID(from: &reader))
+        case 4:
+            let schedule = try TaskID(from: &reader)
+            self = .repeatedRun(schedule: schedule, due: try LocalMinute(from: &reader))
         default: throw .malformed
         }
     }

@@ -20,11 +20,17 @@ package struct ScheduleSpec: Hashable, Sendable {
     package var deadline: Duration?
     /// Run 1 is the first match after this local time; the node sets it at submission.
     package var start = LocalMinute(0)
+    /// From this instant on, a match that clocks show twice runs twice; `nil` if it runs once.
+    ///
+    /// The node sets it at submission. It needs `FeatureLevel.release3`.
+    package var repeatsAfter: WallTime?
 
     /// The longest cron expression, in bytes.
     package static let cronSizeBytesMax = 1_024
     /// The longest name of a time zone, in bytes.
     package static let zoneSizeBytesMax = 64
+    /// Says in the byte of `overlap` that `repeatsAfter` follows; earlier releases refuse the byte.
+    private static let repeatsFlag: UInt8 = 0x80
 
     /// Describes a schedule.
     package init(
@@ -42,19 +48,24 @@ extension ScheduleSpec: WireCodable {
     package func encode(into writer: inout ByteWriter) {
         writer.string(cron)
         writer.string(zone)
-        writer.byte(overlap.rawValue)
+        writer.byte(overlap.rawValue | (repeatsAfter == nil ? 0 : ScheduleSpec.repeatsFlag))
         writer.bool(deadline != nil)
         if let deadline { writer.signed(deadline.nanoseconds) }
         start.encode(into: &writer)
+        repeatsAfter?.encode(into: &writer)
     }
 
     /// Reads all properties, within their bounds.
     package init(from reader: inout ByteReader) throws(CodecError) {
         cron = try reader.string(max: ScheduleSpec.cronSizeBytesMax)
         zone = try reader.string(max: ScheduleSpec.zoneSizeBytesMax)
-        guard let overlap = Overlap(rawValue: try reader.byte()) else { throw .malformed }
+        let policies = try reader.byte()
+        guard let overlap = Overlap(rawValue: policies & ~ScheduleSpec.repeatsFlag) else {
+            throw .malformed
+        }
         self.overlap = overlap
         deadline = try reader.bool() ? .nanoseconds(try reader.signed()) : nil
         start = try LocalMinute(from: &reader)
+        if policies & ScheduleSpec.repeatsFlag != 0 { repeatsAfter = try WallTime(from: &reader) }
     }
 }

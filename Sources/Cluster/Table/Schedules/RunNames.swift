@@ -5,9 +5,13 @@ package import Model
 /// Neither depends on time zone data, or on `ScheduleSpec.start`: a client that repeats a submission
 /// may get another start from each node. A birth's sequence counts the expression's matches since
 /// 1970, so the births of consecutive runs form one interval.
+///
+/// The second runs of a repeated hour have names of their own, so they shift no other run's.
 package struct RunNames: Hashable, Sendable {
     /// The schedule.
     package let schedule: TaskID
+    /// Whether these are the names of the second runs.
+    let areRepeats: Bool
     /// The origin of its runs' births.
     package let origin: UInt64
 
@@ -15,15 +19,20 @@ package struct RunNames: Hashable, Sendable {
     static let endSequence = UInt64(LocalMinute.values.upperBound) + 1
 
     /// Derives the names for a schedule.
-    package init(schedule: TaskID) {
+    package init(schedule: TaskID, areRepeats: Bool = false) {
         self.schedule = schedule
-        origin = RunNames.hash(schedule, -1).high
+        self.areRepeats = areRepeats
+        origin = RunNames.hash(schedule, areRepeats ? -2 : -1).high
     }
 
     /// The ID of the run that is due at a local time: a UUID of version 8 with that time, read as UTC.
+    ///
+    /// A second run has a time in the last second of its hour, so that it sorts after the first runs.
     package func id(due: LocalMinute) -> TaskID {
-        let bits = RunNames.hash(schedule, due.value)
-        let high = (UInt64(clamping: due.value) &* 60_000) << 16 | 0x8000 | bits.high & 0x0FFF
+        let bits = RunNames.hash(schedule, areRepeats ? -3 - due.value : due.value)
+        let (hour, minute) = UInt64(clamping: due.value).quotientAndRemainder(dividingBy: 60)
+        let time = hour &* 3_600_000 &+ (areRepeats ? 3_599_000 + minute : minute * 60_000)
+        let high = time << 16 | 0x8000 | bits.high & 0x0FFF
         return TaskID(Wide128(high: high, low: 1 << 63 | bits.low >> 2))
     }
 
@@ -33,11 +42,12 @@ package struct RunNames: Hashable, Sendable {
 
     /// Whether a submission may stand under an ID: a run must have its derived ID and origin.
     static func fits(_ submission: TaskRecord.Submission, _ id: TaskID) -> Bool {
-        guard case .run(let schedule, _, let due) = submission.spec.scheduleRole else {
+        guard let due = submission.spec.due, let schedule = submission.spec.owningSchedule else {
             return true
         }
-        let (names, birth) = (RunNames(schedule: schedule), submission.birth)
-        return id == names.id(due: due) && birth.origin.value == names.origin
+        let names = RunNames(schedule: schedule, areRepeats: due.isRepeat)
+        let birth = submission.birth
+        return id == names.id(due: due.minute) && birth.origin.value == names.origin
             && birth.sequence < endSequence
     }
 

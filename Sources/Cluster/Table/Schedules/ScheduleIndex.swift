@@ -20,7 +20,7 @@ struct ScheduleIndex: Sendable {
         guard let role = record.content.submission.content.spec.scheduleRole else { return }
         switch role {
         case .schedule: schedules.insert(record.id)
-        case .run(let schedule, _, _), .manualRun(let schedule):
+        case .run(let schedule, _, _), .manualRun(let schedule), .repeatedRun(let schedule, _):
             runs[schedule, default: Runs()].all.insert(record.id)
             if record.close == nil {
                 runs[schedule]?.open.insert(record.id)

@@ -22,12 +22,7 @@ extension TaskRecord {
     var isTask: Bool { !isResultPage && !isSchedule }
 
     /// The local time at which this is due, if it is a scheduled run.
-    var due: LocalMinute? {
-        guard case .run(_, _, let due) = content.submission.content.spec.scheduleRole else {
-            return nil
-        }
-        return due
-    }
+    var due: DueTime? { content.submission.content.spec.due }
 
     /// The runs that this scheduled run's close has skipped, if any.
     package var skip: RunSkip? { due == nil ? nil : outcome.flatMap(RunSkip.init) }

@@ -1,0 +1,82 @@
+package import Model
+
+/// The due times of a cron expression in a time zone, in the order in which they come.
+///
+/// The matches of a repeated hour may be due twice: all of them once, and then all of them again.
+package struct Timetable: Sendable {
+    private let expression: CronExpression
+    private let zone: ZoneRules
+    private let repeatsAfter: WallTime?
+
+    /// Makes a timetable; see `ScheduleSpec.repeatsAfter`.
+    package init(_ expression: CronExpression, in zone: ZoneRules, repeatsAfter: WallTime?) {
+        self.expression = expression
+        self.zone = zone
+        self.repeatsAfter = repeatsAfter
+    }
+
+    /// Whether clocks are put back over a match, some time from now on.
+    package func hasRepeatedMatch(after time: WallTime) -> Bool {
+        let now = zone.latestDue(at: time)
+        return zone.folds.contains {
+            $0.minutes.upperBound >= now && firstMatch(in: $0, repeatedAfter: time) != nil
+        }
+    }
+
+    /// The first instant after a time at which a run is due.
+    package func next(after time: WallTime) -> WallTime? {
+        next(after: zone.latestDue(at: time), repeatedAfter: time).map { zone.instant(of: $0) }
+    }
+
+    /// The due time that follows another.
+    package func next(after due: DueTime) -> DueTime? {
+        guard due.isRepeat else { return next(after: due.minute, repeatedAfter: nil) }
+        return expression.next(after: due.minute).map {
+            DueTime($0, isRepeat: zone.fold(containing: due.minute)?.minutes.contains($0) == true)
+        }
+    }
+
+    /// The first and the last of the repeats that come directly before a match, if any do.
+    package func repeats(before match: LocalMinute) -> ClosedRange<LocalMinute>? {
+        guard repeatsAfter != nil,
+            let last = expression.latest(atOrBefore: LocalMinute(match.value - 1)),
+            let first = next(after: DueTime(last)), first.isRepeat
+        else { return nil }
+        return first.minute...last
+    }
+
+    /// The last run that is due by a time, of those that follow `first` without a repeated hour
+    /// beginning or ending in between; `first` itself if none is.
+    package func lastInRow(from first: DueTime, at time: WallTime) -> DueTime {
+        var last = zone.latestDue(at: time)
+        if first.isRepeat {
+            guard let fold = zone.fold(containing: first.minute) else { return first }
+            last = zone.latestRepeat(in: fold, at: time)
+        } else if let repeatsAfter {
+            let fold = zone.folds.first {
+                (first.minute...max(first.minute, last)).contains($0.minutes.upperBound)
+                    && firstMatch(in: $0, repeatedAfter: repeatsAfter) != nil
+            }
+            last = fold?.minutes.upperBound ?? last
+        }
+        let match = expression.latest(atOrBefore: last) ?? first.minute
+        return DueTime(max(match, first.minute), isRepeat: first.isRepeat)
+    }
+
+    /// What follows the first showing of a local time; repeats up to `time` do not count.
+    private func next(after minute: LocalMinute, repeatedAfter time: WallTime?) -> DueTime? {
+        let match = expression.next(after: minute)
+        if let repeatsAfter, let fold = zone.fold(containing: minute),
+            match.map(fold.minutes.contains) != true,
+            let again = firstMatch(in: fold, repeatedAfter: max(repeatsAfter, time ?? repeatsAfter))
+        {
+            return DueTime(again, isRepeat: true)
+        }
+        return match.map { DueTime($0) }
+    }
+
+    private func firstMatch(in fold: ZoneRules.Fold, repeatedAfter time: WallTime) -> LocalMinute? {
+        expression.next(after: zone.latestRepeat(in: fold, at: time))
+            .flatMap { fold.minutes.contains($0) ? $0 : nil }
+    }
+}
