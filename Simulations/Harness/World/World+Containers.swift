@@ -41,6 +41,7 @@ extension World {
         if case .create(let spec, _) = command {
             checkImage(of: spec, id, on: machine)
             checkChunk(spec, id, on: machine)
+            checkDueTime(in: spec, id, on: machine)
             checkImports(of: spec, id, on: machine)
             checkInputs(of: spec, id, on: machine)
             checkRoom(for: id, on: machine)

@@ -15,7 +15,7 @@ struct TaskRetry: Sendable {
     /// `incomplete` has the members of an array that failed, were lost or were canceled.
     init(of task: TaskStatus, incomplete: MemberIndices, only member: UInt32? = nil) throws(Refusal)
     {
-        spec = task.spec
+        spec = task.spec.withDueTime(task.submitted)
         // The retry of a schedule's run is an ordinary task.
         spec.scheduleRole = nil
         if let schedule = task.spec.owningSchedule {
