@@ -50,6 +50,9 @@ import Testing
     private static let onlyWritten: Set<String> = [
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord",
+        // The client's own description of its options.
+        "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",
+        "UnknownOption.Name",
         // Fuzzed as a whole, by the decoder `Runner.SeccompProfile`.
         "SeccompDocument", "SeccompDocument.Rule", "SeccompDocument.Scope",
         "OCIConfiguration.ArgumentCondition",
@@ -63,6 +66,7 @@ import Testing
         "Client/EventsCommand": "ControlAPI.EventLines",
         "Client/Login": "",
         "Client/StoredCredentials": "",
+        "Client/UnknownOption": "",
         "Cluster/ImageMessage": "Cluster.ImageMessage",
         "Cluster/AttemptRow": "AttemptRow.self",
         "Cluster/ResultPage": "ResultPage.self",

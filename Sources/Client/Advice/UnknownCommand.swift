@@ -5,7 +5,7 @@ enum UnknownCommand {
     /// Our command for each of docker's, Slurm's, Ray's and kubectl's.
     private static let spellings: KeyValuePairs<String, [String]> = [
         "run": ["srun"], "run -d": ["submit", "sbatch", "create"],
-        "list": ["ps", "ls", "squeue", "queue", "jobs", "tasks"],
+        "list": ["squeue", "queue", "jobs", "tasks"],
         "cancel": ["stop", "scancel", "rm", "delete"],
         "status": ["inspect", "describe", "show"], "logs -f": ["attach", "sattach", "tail"],
         "nodes": ["sinfo"], "usage": ["sacct"], "stats": ["sstat"],

@@ -88,8 +88,7 @@ struct UnknownOption {
             return remedy.key
         }
         let name = String(flag.drop { $0 == "-" }).replacing("_", with: "-")
-        guard let meant = NearMiss.of(name, among: known) else { return nil }
-        return flag == "--\(meant)" ? "it takes no value" : "did you mean --\(meant)?"
+        return NearMiss.of(name, among: known).map { "did you mean --\($0)?" }
     }
 
     /// Our option, with the value where that is written differently.
