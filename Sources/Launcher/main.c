@@ -2,7 +2,8 @@
 //
 //     magpie-launch [--nice] [--join PROCESS INODE] [--mappers NEWUIDMAP NEWGIDMAP]
 //                   [--own-users UIDS GIDS] [--hide DIR] [--pin SOURCE TARGET]… [--users DIR]
-//                   [--user-attributes] [--overlay LOWER UPPER WORK TARGET] -- PROGRAM ARGS…
+//                   [--user-attributes] [--overlay LOWER UPPER WORK TARGET] [--nodes DIR]
+//                   [--node PATH 'MODE MAJOR MINOR UID GID']… -- PROGRAM ARGS…
 //     magpie-launch [--nice] --here PROGRAM ARGS…
 //
 // --nice lowers the program's CPU priority, for tasks that share the daemon's cgroup.
@@ -17,6 +18,7 @@
 // overlay's files appear: on the disk they have the numbers that are seen there. --user-attributes has
 // the overlay keep its marks where a user namespace may set them. --here starts a program where the caller
 // is. But for a whole daemon, the kernel takes what is started for memory like any other program.
+// --nodes makes DIR a tmpfs that allows devices, and --node creates one, for the users that --users names.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -31,6 +33,7 @@
 #include <sys/fsuid.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "users.h"
@@ -144,6 +147,17 @@ static int overlay(struct users known, bool has_user_attributes, char **paths) {
     return 0;
 }
 
+// Creates a device node whose owner and group are those of a user namespace.
+static int make_node(struct users known, const char *path, const char *numbers) {
+    unsigned mode, high, low, user, group;
+    errno = EINVAL;
+    if (known.namespace < 0 || sscanf(numbers, "%u %u %u %u %u", &mode, &high, &low, &user, &group) != 5 ||
+        mknod(path, mode & S_IFMT, makedev(high, low)) != 0 ||
+        chown(path, known.root + user, known.root + group) != 0 || chmod(path, mode & 0777) != 0)
+        return fail("create the device node", path);
+    return 0;
+}
+
 // Enters the user namespace that the first options ask for.
 //
 // What is mounted on the host later is to be seen by a daemon, too, but not the other way round.
@@ -182,6 +196,14 @@ static int prepare(int argc, char **argv, int *index) {
         } else if (strcmp(words[0], "--users") == 0 && left >= 1) {
             status = find_users(words[1], &users);
             *index += 2;
+        } else if (strcmp(words[0], "--nodes") == 0 && left >= 1) {
+            if (mkdir(words[1], 0700) != 0 ||
+                mount("tmpfs", words[1], "tmpfs", MS_NOSUID | MS_NOEXEC, "size=64k,mode=711") != 0)
+                return fail("mount a tmpfs at", words[1]);
+            *index += 2;
+        } else if (strcmp(words[0], "--node") == 0 && left >= 2) {
+            status = make_node(users, words[1], words[2]);
+            *index += 3;
         } else if (strcmp(words[0], "--user-attributes") == 0) {
             has_user_attributes = true;
             *index += 1;

@@ -61,6 +61,36 @@ import Testing
         #expect(result.code == 0 && result.errors.isEmpty, "\(result.errors)")
     }
 
+    @Test func `the unit lets tasks lock their memory`() throws {
+        #expect(try unit().contains("\nLimitMEMLOCK=8M:infinity\n"))
+    }
+
+    /// NVIDIA's unit in toolkit 1.19.0; the second row shows that the check finds a cycle.
+    @Test(
+        .enabled(
+            if: FileManager.default.isExecutableFile(atPath: OperatorTests.analyzer),
+            "the unit is verified where systemd is"),
+        arguments: ["", "After=nvidia-cdi-refresh.service\n"])
+    func `the machine boots with a CDI service that starts last`(added: String) async throws {
+        let folder = FileManager.default.temporaryDirectory
+            .appendingPathComponent("magpie-unit-\(UUID().uuidString)")
+        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(at: folder) }
+        let units = [
+            "magpie.service": try unit().replacing("/usr/bin/daemon", with: "/bin/true")
+                .replacing("[Unit]\n", with: "[Unit]\n" + added),
+            "nvidia-cdi-refresh.service":
+                "[Unit]\nAfter=multi-user.target\n[Service]\nType=oneshot\nExecStart=/bin/true\n",
+            "multi-user.target": "[Unit]\nWants=magpie.service nvidia-cdi-refresh.service\n",
+            "sysinit.target": "[Unit]\nDefaultDependencies=no\n",
+        ]
+        for (name, text) in units { try Data(text.utf8).write(to: folder.appending(path: name)) }
+        let result = try await Program.run(
+            OperatorTests.analyzer, ["verify", "--man=no", folder.path + "/multi-user.target"],
+            environment: ["SYSTEMD_UNIT_PATH": folder.path])
+        #expect(result.errors.contains("ordering cycle") == !added.isEmpty, "\(result.errors)")
+    }
+
     @Test func `the doctor's exit code follows from what it finds`() async throws {
         struct Finding: Decodable {
             let subject: String

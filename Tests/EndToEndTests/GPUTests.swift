@@ -14,6 +14,48 @@ struct GPUTests {
         try text.data(using: .utf16)?.write(to: folder.appendingPathComponent("gpu.yaml"))
     }
 
+    @Test func `a running daemon follows its specs`() async throws {
+        let folder = FileManager.default.temporaryDirectory
+            .appendingPathComponent("magpie-cdi-\(UUID().uuidString)")
+        defer { try? FileManager.default.removeItem(at: folder) }
+        try await TestCluster.run(of: 1, options: ["--cdi-dir", folder.path]) { cluster in
+            let node = cluster.nodes[0]
+            let holder = try await node.client(
+                "run", "-d", "--gpus", "1", "--on-partition", "wait", "sleep", "300"
+            ).output.trimmingCharacters(in: .newlines)
+            try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+            try writeSpec(["zero"], in: folder)
+            try await eventually("the waiting task has the new GPU") {
+                try await cluster.tasks(seenBy: node).first?.state == "running"
+            }
+            // The holder's GPU gets another name.
+            try writeSpec(["full", "zero"], in: folder)
+            let list = ["sh", "-c", "echo /dev/gpu* $OMP_NUM_THREADS"]
+            let members = try await node.client(
+                ["run", "--gpus", "1", "--cpus", "1", "--array", "1-2", "--chunk", "2"] + list)
+            let lines = members.output.split(separator: "\n")
+            #expect(lines.count { $0.hasSuffix("/dev/gpu-full 1") } == 2, "\(members.output)")
+            #expect(try await node.client(["exec", holder] + list).output == "/dev/gpu-zero\n")
+            #expect(try await node.client("nodes").output.contains("/2"))
+            #expect(try await node.client("cancel", holder).code == 0)
+            let broken = """
+                {cdiVersion: 0.7.0, kind: example.com/gpu, devices: [{name: broken, containerEdits: {
+                  deviceNodes: [{path: /dev/gpu, hostPath: /dev/null}],
+                  hooks: [{hookName: createContainer, path: /bin/false}]}}]}
+                """
+            try Data(broken.utf8).write(to: folder.appendingPathComponent("gpu.yaml"))
+            try await eventually("one GPU is left") {
+                try await node.client("nodes").output.contains("gpu=0/1")
+            }
+            let stuck = try await node.client("run", "-d", "--gpus", "1", "true")
+                .output.trimmingCharacters(in: .newlines)
+            try await eventually("the hook is named") {
+                try await node.client("why", stuck).output.contains("/bin/false")
+            }
+            #expect(try await node.client("cancel", stuck).code == 0)
+        }
+    }
+
     @Test func `tasks keep their own GPUs through a crash of the daemon`() async throws {
         let folder = FileManager.default.temporaryDirectory
             .appendingPathComponent("magpie-cdi-\(UUID().uuidString)")

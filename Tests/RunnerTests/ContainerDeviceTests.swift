@@ -21,7 +21,9 @@ struct ContainerDeviceTests {
         mknod -m 660 nvidia1 c 60 1; echo driver >libcuda
         cat >hook <<EOF
         #!/bin/sh -e
-        root=\$(sed -n 's/.*"bundle": *"\([^"]*\)".*/\1/p')/rootfs
+        bundle=\$(sed -n 's/.*"bundle": *"\([^"]*\)".*/\1/p')
+        root=\$(grep -o '"[^"]*/rootfs"' \$bundle/config.json | head -1 | tr -d '"')
+        [ -d "\$root" ]
         [ -z "\$MAGPIE_TASK_ID" ]
         case \$1 in
         update-ldcache) echo updated >\$root/etc/hooked;;
@@ -57,10 +59,25 @@ struct ContainerDeviceTests {
         EOF
         """#
 
-    private func withGPUs(_ body: (RunnerBench, _ folder: String) async throws -> Void) async throws
-    {
+    /// A spec in the shape that amd-ctk writes, from before a boot that gave the GPU other numbers.
+    private static let amdScript = #"""
+        mkdir cdi; mknod -m 660 kfd c 60 9; mknod -m 660 render c 1 5; mknod -m 600 card c 60 2
+        node() { echo "{path: /dev/$1, hostPath: $PWD/$1, type: c, major: $2, minor: $3, fileMode: $4, uid: 0, gid: $5}"; }
+        cat >cdi/amd.yaml <<EOF
+        cdiVersion: 0.6.0
+        kind: nvidia.com/gpu
+        devices:
+        - name: "0"
+          containerEdits:
+            deviceNodes: [$(node kfd 60 9 432 109), $(node render 1 3 432 109), $(node card 60 2 384 0)]
+        EOF
+        """#
+
+    private func withGPUs(
+        _ script: String = Self.script, _ body: (RunnerBench, _ folder: String) async throws -> Void
+    ) async throws {
         let folder = try TemporaryFolder()
-        let made = try Spawner.run("/bin/sh", ["-ec", "cd '\(folder.path)'\n\(Self.script)"])
+        let made = try Spawner.run("/bin/sh", ["-ec", "cd '\(folder.path)'\n\(script)"])
         try #require(made.code == 0, "\(made.output)")
         try await RunnerBench.run(with: {
             let catalog = DeviceCatalog(folders: [folder.path + "/cdi"]) { Files.text($0) ?? "" }
@@ -119,6 +136,12 @@ struct ContainerDeviceTests {
                 #expect(words == expected, "\(end)")
                 let isNoted = bench.notes(of: id).joined().contains("/usr/lib/libcuda.so.9")
                 #expect(isNoted == (spec.rootfs == .host && !gpus.isEmpty))
+                #expect(bench.notes(of: id).joined().contains("update-ldcache") == isNoted)
+                // It has the task's variables: only a hook in the task's user namespace may read it.
+                let file = try #require(Files.status(bench.paths(id).bundle + "/config.json"))
+                let isShown = spec.options.hasUserNamespace
+                #expect(file.st_uid == 0 && file.st_mode & 0o777 == (isShown ? 0o640 : 0o600))
+                #expect(isShown == (file.st_gid >= 1 << 30))
             }
             // Before any container was removed.
             #expect(Files.text(folder + "/resets") == "reset\nreset")
@@ -128,6 +151,25 @@ struct ContainerDeviceTests {
             let end = try await bench.end(of: start(plain, ["0"], on: bench))
             guard case .declined(let reason) = end else { throw RunnerError("\(end)") }
             #expect(reason.contains("no driver") && !reason.contains("{"), "\(reason)")
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `any user opens the host's device, whatever its owner and the spec's numbers`(
+        hasUserNamespace: Bool
+    ) async throws {
+        let report = """
+            cd /dev; cat kfd card 2>&1 | grep -c 'No such device'; head -c 3 render | wc -c; id -G
+            """
+        try await withGPUs(Self.amdScript) { bench, _ in
+            var spec = TaskSpec(command: ["sleep", "300"])
+            spec.options.user = "1000:1000"
+            spec.options.hasUserNamespace = hasUserNamespace
+            let id = try await start(spec, ["0"], on: bench)
+            var program = ExecProgram(command: ["sh", "-c", report])
+            #expect(try await bench.exec(id, program).output == "2\n3\n1000\n")
+            program.user = "7:7"
+            #expect(try await bench.exec(id, program).output == "1\n3\n7 109\n")
         }
     }
 

@@ -5,11 +5,11 @@ import Testing
 
 /// Which devices a node finds in CDI specs, and what it offers.
 @Suite struct DeviceCatalogTests {
-    /// A spec whose devices are `NAME=MINOR,MINOR…`.
+    /// A spec whose devices are `NAME=NODE,NODE…`; a node is a number, or a path below `/dev`.
     private static func spec(_ kind: String, _ devices: String, shared: String = "") -> String {
         func edits(_ minors: Substring) -> String {
             let nodes = minors.split(separator: ",").map {
-                #"{"path":"/dev/x\#($0)","type":"c","major":60,"minor":\#($0)}"#
+                #"{"path":"/dev/\#(Int($0) == nil ? "" : "x")\#($0)","hostPath":"/dev/null"}"#
             }
             return #""containerEdits":{"deviceNodes":[\#(nodes.joined(separator: ","))]}"#
         }
@@ -35,7 +35,61 @@ import Testing
     private static let nvidia = spec(
         "n/gpu", "0=0,8 1=1,9 GPU-a=0,8 GPU-b=1,9 all=0,1,8,9", shared: "255")
 
+    private static let whole = spec("n/gpu", "0=0,8 GPU-a=0,8 1=1,9 all=0,8,1,9", shared: "255")
+    private static let sliced = spec(
+        "n/gpu", "0:0=0,nvidia-caps/c1 0:1=0,nvidia-caps/c2 all=0,nvidia-caps/c1,nvidia-caps/c2",
+        shared: "255")
+
+    /// One GPU with these fields in its node, and in its edits.
+    private static func single(_ node: String, _ edits: String = "") -> String {
+        "{cdiVersion: 0.7.0, kind: n/gpu, devices: [{name: 0, containerEdits: "
+            + "{deviceNodes: [{\(node)}], \(edits)}}]}"
+    }
+
     private static let rows = [
+        Row(
+            testDescription: "a stale whole GPU, and its slices", specs: [whole, sliced],
+            offered: "n/gpu=0:0 n/gpu=0:1 n/gpu=1", warning: "skipped the device n/gpu=0 in"),
+        Row(
+            testDescription: "a stale GPU of one node, and its slices",
+            specs: [spec("n/gpu", "0=0"), sliced], offered: "n/gpu=0:0 n/gpu=0:1",
+            warning: "is the same hardware"),
+        Row(
+            testDescription: "stale slices, and their GPU", specs: [sliced, whole],
+            offered: "n/gpu=0 n/gpu=1", warning: "skipped the device n/gpu=0:1 in"),
+        Row(
+            testDescription: "stale slices, and other slices",
+            specs: [sliced, spec("n/gpu", "0:0=0,nvidia-caps/c7")], offered: "n/gpu=0:0",
+            warning: "skipped the device n/gpu=0:1 in"),
+        Row(
+            testDescription: "a GPU and its slices in one folder",
+            specs: [spec("n/gpu", "0=0,8 0:0=0,nvidia-caps/c1 0:1=0,nvidia-caps/c2")],
+            offered: "n/gpu=0:0 n/gpu=0:1", warning: "skipped the device n/gpu=0 in"),
+        Row(
+            testDescription: "two folders share a control node",
+            specs: [spec("a/gpu", "0=kfd,0"), spec("a/gpu", "1=kfd,1")], offered: "a/gpu=1 a/gpu=0"),
+        Row(
+            testDescription: "a group in the later folder",
+            specs: [spec("a/gpu", "0=0 1=1"), spec("a/gpu", "both=0,1")], offered: "a/gpu=0 a/gpu=1"
+        ),
+        Row(
+            testDescription: "the host's numbers",
+            specs: [single("path: /dev/zero, type: c, major: 1, minor: 5")], offered: "n/gpu=0"),
+        Row(
+            testDescription: "other numbers than the host's",
+            specs: [single("path: /dev/zero, type: c, major: 1, minor: 7")], offered: "n/gpu=0",
+            warning: "/dev/zero is c 1:5 on this host, not c 1:7"),
+        Row(
+            testDescription: "numbers that the host has no node for",
+            specs: [single("path: /dev/magpie-missing, major: 60")], offered: "n/gpu=0",
+            warning: "tasks get c 60:0, which may be another device"),
+        Row(
+            testDescription: "a field that is not applied",
+            specs: [single("path: /dev/zero", "netDevices: [], mount: []")], offered: "n/gpu=0",
+            warning: #""devices[0].containerEdits.netDevices" and 1 more"#),
+        Row(
+            testDescription: "a misspelled field", specs: [single("path: /dev/zero, mode: 0666")],
+            offered: "n/gpu=0", warning: "deviceNodes[0].mode"),
         Row(testDescription: "index, UUID and all", specs: [nvidia], offered: "n/gpu=0 n/gpu=1"),
         Row(
             testDescription: "a control node in each device, and a group",
@@ -86,6 +140,38 @@ import Testing
                 """
             ], offered: "n/gpu=1", warning: "/dev/magpie-missing does not exist"),
     ]
+
+    @Test func `a count offers nothing while the spec is yet to be written`() throws {
+        let folder = try TemporaryFolder()
+        let path = folder.path + "/cdi"
+        func read() -> DeviceCatalog {
+            DeviceCatalog(folders: [path], areNamed: true) { Files.text($0) ?? "" }
+        }
+        let early = read()
+        let inventory = DeviceInventory(early, counts: ["gpu": 2], expectsGPUSpec: true)
+        #expect(inventory.counts.isEmpty && early.isCurrent)
+        #expect(inventory.warnings.joined().contains("\(path) does not exist"))
+        try Files.makeDirectory(path)
+        try Files.write(Array(Self.nvidia.utf8), to: path + "/nvidia.yaml")
+        #expect(!early.isCurrent)
+        #expect(
+            DeviceInventory(read(), counts: ["gpu": 2], expectsGPUSpec: true).devices.count == 2)
+    }
+
+    @Test(arguments: [0, 1])
+    func `warnings about device nodes are bounded`(extra: Int) throws {
+        let folder = try TemporaryFolder()
+        let nodes = (0..<DeviceInventory.deviceWarningsMax + extra).map {
+            "path: /dev/magpie-missing\($0), major: 60, minor: \($0)"
+        }
+        let text = Self.single(nodes.joined(separator: "}, {"))
+        try Files.write(Array(text.utf8), to: folder.path + "/spec.yaml")
+        let catalog = DeviceCatalog(folders: [folder.path]) { Files.text($0) ?? "" }
+        withExtendedLifetime(folder) {}
+        let warnings = DeviceInventory(catalog, counts: [:]).warnings
+        #expect(warnings.count == DeviceInventory.deviceWarningsMax + extra)
+        #expect(warnings.last?.contains("1 more such") == (extra == 1))
+    }
 
     @Test(arguments: rows)
     func `a node offers each device once`(row: Row) throws {

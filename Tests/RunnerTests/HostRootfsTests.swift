@@ -77,6 +77,23 @@ import Testing
         for path in secrets + ["/etc/app/database.yml"] {
             #expect(try text(path) == nil, "\(path)")
         }
+        let list = Files.text(try skeletons.acquire(for: nil) + HostRootfs.omissionsPath) ?? ""
+        for line in [
+            #""/etc/tool/owner-only" (not readable"#, #""/etc/tool/closed" (not readable"#,
+            #"server.pem" (holds a private key)"#, #"settings.xml" (its name"#,
+        ] {
+            #expect(list.contains(line), "\(list)")
+        }
+        #expect(!list.contains("/open") && !list.contains("inner"))
+    }
+
+    @Test func `GPU vendors' folders in opt are shown, if they are public`() throws {
+        for name in ["rocm-6.4.0", "amdgpu", "cuda", "payroll"] { try file("/opt/\(name)/x") }
+        try link("/opt/rocm", to: "rocm-6.4.0")
+        try link("/opt/rocm-gone", to: "nowhere")
+        chmod(host + "/opt/cuda", 0o750)
+        #expect(
+            HostRootfs.binds(on: host) == ["/usr", "/opt/amdgpu", "/opt/rocm", "/opt/rocm-6.4.0"])
     }
 
     @Test func `the next task sees what changed, and a running one keeps its files`() throws {

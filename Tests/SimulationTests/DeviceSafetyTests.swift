@@ -20,7 +20,7 @@ import Testing
     func `no device has two holders, and no count is exceeded`(seed: UInt64) {
         let report = run(seed: seed)
         #expect(report.violation == nil)
-        #expect(report.counts.deviceAssignments > 0)
+        #expect(report.counts.deviceAssignments > 0 && report.counts.deviceChanges > 0)
     }
 
     @Test(arguments: [

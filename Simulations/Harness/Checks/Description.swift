@@ -19,6 +19,7 @@ enum Description {
         case .measured(let id, _): "measured \(id.value)"
         case .called(let id, _): "called \(id.value)"
         case .wallClock(let time): "wall clock \(time.milliseconds)"
+        case .devicesChanged(let offer): "devices changed to \(offer.devices.map(\.name))"
         case .containersMeasured(let uses): "\(uses.count) containers measured"
         case .pressure(let pressure): "pressure, disk full: \(pressure.isDiskFull)"
         case .timeZone(let name, let rules): "time zone \(name)\(rules == nil ? " is missing" : "")"

@@ -12,11 +12,14 @@ struct DeviceWorkload {
     private static let requestMax = 2
 
     private var random: SeededGenerator
+    /// Decides when specs are rewritten while a daemon runs.
+    private var changes: SeededGenerator
     private var isOn = false
 
     /// Has its own generator, so that a run without devices is the same as ever.
     init(seed: UInt64) {
         random = SeededGenerator(seed: seed ^ 0x6465_7669_6365_7321)
+        changes = SeededGenerator(seed: seed ^ 0x6364_695F_7370_6563)
     }
 
     /// Decides whether the run has devices.
@@ -41,6 +44,15 @@ struct DeviceWorkload {
             ResourceCounts.gpu: UInt32(gpuCount),
             Self.licence: UInt32(Self.requestMax + random.index(below: 3)),
         ])
+    }
+
+    /// Now and then other GPUs for a running daemon: perhaps none while faults last, and then soon some.
+    mutating func change(from old: [Device], duringFaults: Bool) -> [Device]? {
+        guard isOn, old.isEmpty ? changes.happens(0.3) : duringFaults && changes.happens(0.1)
+        else { return nil }
+        let isGone = !old.isEmpty && changes.happens(0.3)
+        let count = isGone ? 0 : Self.requestMax + changes.index(below: 3)
+        return Array(Self.installed.shuffled(using: &changes).prefix(count))
     }
 
     /// Makes some records unreadable; the runner then reports every device.

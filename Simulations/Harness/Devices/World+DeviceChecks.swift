@@ -1,7 +1,22 @@
+import Cluster
 import Model
 
 /// No device has two holders, and no count is exceeded; judged by the runtime's containers alone.
 extension World {
+    /// Now and then rewrites a machine's specs, and tells its daemon.
+    func changeDevices(of machine: Machine) {
+        guard machine.node != nil, machine.frozenUntil <= now,
+            let gpus = devices.change(from: machine.offer.devices, duringFaults: isSafetyPhase)
+        else { return }
+        machine.offer.devices = gpus
+        machine.offer.counts[ResourceCounts.gpu] = UInt32(gpus.count)
+        var held: [ContainerID: [Device]] = [:]
+        for id in machine.runtime.ids { held[id] = machine.runtime[id]?.devices }
+        counts.deviceChanges += 1
+        let offer = DeviceOffer(counts: machine.offer.counts, devices: gpus, held: held)
+        tell(machine, .devicesChanged(offer))
+    }
+
     /// Checks a container that the runtime has just been asked to create.
     func checkDevices(of id: ContainerID, on machine: Machine) {
         guard let new = machine.runtime[id], !new.counts.isEmpty || !new.devices.isEmpty else {

@@ -34,6 +34,8 @@ package struct Counts: Sendable {
     package var creates = 0
     /// Devices that containers were made with.
     package var deviceAssignments = 0
+    /// Changes of a running daemon's devices.
+    package var deviceChanges = 0
     /// Programs that were started.
     package var starts = 0
     /// Readings of other nodes' measured use that were checked.

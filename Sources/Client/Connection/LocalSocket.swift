@@ -1,18 +1,20 @@
 import ControlAPI
 import Foundation
 import Glibc
+import Secrets
 
 /// Finds the socket of the daemon on this machine.
 enum LocalSocket {
     /// The socket of the user's own daemon, or else the one that a daemon offers to a group.
     static func find(
         _ environment: [String: String], user: uid_t = geteuid(),
-        shared: String = APIPaths.userSocket
+        shared: String = APIPaths.userSocket, service: ServiceFile = ServiceFile()
     ) -> String {
         if let directory = environment["MAGPIE_DATA_DIR"], !directory.isEmpty {
             return "\(directory)/api.sock"
         }
-        if user == 0 { return "/var/lib/magpie/api.sock" }
+        if user == 0 { return "\(service.runningDirectory())/api.sock" }
+        let shared = service.path(for: "user-socket") ?? shared
         let own = "\(environment["HOME"] ?? "/")/.local/share/magpie/api.sock"
         return access(own, F_OK) != 0 && access(shared, F_OK) == 0 ? shared : own
     }

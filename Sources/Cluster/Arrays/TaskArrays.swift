@@ -24,7 +24,7 @@ struct TaskArrays: Sendable {
 
     private let node: NodeID
     private let mutation: NodeMutation?
-    private let eligibility: Eligibility
+    private var eligibility: Eligibility
     private let inputsWait: Duration
     private var tracked: [TaskID: TrackedArray] = [:]
     private var index = ArrayIndex()
@@ -46,6 +46,16 @@ struct TaskArrays: Sendable {
         lastStep = now
         for record in table.records where record.spec.array != nil {
             _ = changed(record.id, table, at: now)
+        }
+    }
+
+    /// The node's capacity has changed, and with it the arrays that it can run.
+    mutating func reconfigure(_ configuration: NodeConfiguration, _ table: TableReplica) {
+        eligibility = Eligibility(configuration)
+        for id in index.open.sorted() {
+            guard let spec = table.record(id)?.spec else { continue }
+            let isEligible = eligibility.check(spec) == nil
+            modify(id) { $0.isEligible = isEligible }
         }
     }
 

@@ -8,7 +8,7 @@ struct TrackedArray: Sendable {
     let names: PartNames
     private let mutation: NodeMutation?
     /// Whether this node can run the chunks at all.
-    private let isEligible: Bool
+    var isEligible: Bool
     private(set) var progress: ArrayProgress
     private var window = ChunkWindow()
     private var closer: ArrayCloser
@@ -251,7 +251,7 @@ struct TrackedArray: Sendable {
             parked.remove(0..<last + 1)
             step.wake(at: context.soon)
         }
-        guard isEligible else { return }
+        guard isEligible else { return step.withdrawn = window.withdrawAll() }
         step.withdrawn = window.withdraw(progress.begun)
         step.waitsToBegin = !context.mayBegin
         step.offered = window.refill(

@@ -6,7 +6,7 @@ import Model
 /// assignment with its container, so a restarted daemon rebuilds the pool from what it inherits.
 struct DevicePool: Sendable {
     /// The node's devices; a resource without any is a plain count.
-    private let offered: Set<Device>
+    private var offered: Set<Device>
     /// The longest unused first, so that a task which a broken device turned away tries another.
     private var free: [Device]
     private var held: [ContainerID: [Device]] = [:]
@@ -25,12 +25,23 @@ struct DevicePool: Sendable {
         free = devices.filter { !taken.contains($0) }
     }
 
+    /// Offers other devices from now on; containers keep theirs, under the new names.
+    mutating func replace(with offer: DeviceOffer) {
+        offered = Set(offer.devices)
+        for (id, devices) in offer.held where held[id] != nil { held[id] = devices }
+        let taken = Set(held.values.joined())
+        free = offer.devices.filter { !taken.contains($0) }
+    }
+
     /// Assigns devices to a container; `false`, and nothing changes, when too few are free.
     mutating func assign(_ counts: ResourceCounts, to id: ContainerID) -> Bool {
         var chosen: [Device] = []
         for entry in counts.entries where offered.contains(where: { $0.resource == entry.name }) {
             let available = free.filter { $0.resource == entry.name }
-            guard available.count >= entry.count else { return false }
+            // A device that is no longer offered counts until its holder ends.
+            let heldCount = Set(held.values.joined()).count { $0.resource == entry.name }
+            let unusedCount = offered.count { $0.resource == entry.name } - heldCount
+            guard min(available.count, unusedCount) >= entry.count else { return false }
             chosen += available.prefix(Int(entry.count))
         }
         guard !chosen.isEmpty else { return true }

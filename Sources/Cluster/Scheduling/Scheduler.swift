@@ -52,7 +52,7 @@ struct Scheduler: Sendable {
     private let node: NodeID
     private let mutation: NodeMutation?
     /// Which tasks this node can run at all.
-    let eligibility: Eligibility
+    private(set) var eligibility: Eligibility
     /// The queue of candidates, and this node's free resources.
     private(set) var stealer: Stealer
     /// Which node holds which task, according to the table.
@@ -94,6 +94,12 @@ struct Scheduler: Sendable {
                 generator: generator)
         }
         return []
+    }
+
+    /// The node's capacity has changed; review the candidates afterwards.
+    mutating func reconfigure(_ configuration: NodeConfiguration) {
+        eligibility = Eligibility(configuration)
+        stealer.resize(to: configuration.capacity)
     }
 
     /// The machine reports its free memory and disk space.

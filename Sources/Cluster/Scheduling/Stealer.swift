@@ -11,7 +11,7 @@ package struct Stealer: Sendable {
     /// How long the node waits before it asks.
     private let policy: StealPolicy
     /// What it gives to tasks.
-    private let capacity: Resources
+    private var capacity: Resources
     /// What the machine has left beside all bookkeeping, as its driver said last.
     package private(set) var pressure: MachinePressure?
     /// For each of the last reports of it, the memory that the machine had for tasks: what was
@@ -64,6 +64,9 @@ package struct Stealer: Sendable {
         self.capacity = capacity
         self.ring = ring
     }
+
+    /// Gives tasks another capacity from now on.
+    mutating func resize(to capacity: Resources) { self.capacity = capacity }
 
     // MARK: Candidates
 

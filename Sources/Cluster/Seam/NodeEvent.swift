@@ -37,6 +37,8 @@ package enum NodeEvent: Sendable {
     case pressure(MachinePressure)
     /// What the running containers use, ordered by ID; sent every few seconds while any runs.
     case containersMeasured([MeasuredUse])
+    /// The machine's devices have changed since the start.
+    indirect case devicesChanged(DeviceOffer)
     /// The time that `nextDeadline` named has come.
     case deadlineReached
 }
@@ -92,6 +94,23 @@ package struct CallQueryID: Hashable, Sendable {
     /// Makes a command's ID.
     package init(_ value: UInt64) {
         self.value = value
+    }
+}
+
+/// What a node offers besides CPU and memory, after a change.
+package struct DeviceOffer: Sendable {
+    /// The amount of each resource.
+    package var counts: ResourceCounts
+    /// The devices behind some of the counts, one for each unit.
+    package var devices: [Device]
+    /// The devices that containers already have, by their new names.
+    package var held: [ContainerID: [Device]]
+
+    /// Describes an offer.
+    package init(counts: ResourceCounts, devices: [Device], held: [ContainerID: [Device]]) {
+        self.counts = counts
+        self.devices = devices
+        self.held = held
     }
 }
 

@@ -85,7 +85,7 @@ package struct ContainerView: Hashable, Sendable {
         TaskOption(
             "shm_size", .init("shm-size", value: "size"),
             view: \.container.shmSize, spec: \.options.shmSizeBytes, type: .size(atLeast: 4 << 10),
-            help: "Size of /dev/shm (default: 64 MiB)."),
+            help: "Size of /dev/shm (default: as much as the task's memory)."),
         TaskOption(
             "disk", .init("disk", value: "size"),
             view: \.container.disk, spec: \.options.diskBytes, type: .size(atLeast: 1 << 20),

@@ -5,6 +5,7 @@ import Foundation
 import Glibc
 import Model
 import Runner
+import Secrets
 
 /// Options that `start` and `join` share.
 struct DaemonOptions: ParsableArguments {
@@ -189,13 +190,19 @@ struct DaemonOptions: ParsableArguments {
 
     /// How help texts state the default data directory.
     static let dataDirectoryDefault =
-        "(default: $MAGPIE_DATA_DIR, else /var/lib/magpie for root, else ~/.local/share/magpie)"
+        "(default: $MAGPIE_DATA_DIR; else for root the one in /etc/default/magpie, or "
+        + "/var/lib/magpie; else ~/.local/share/magpie)"
 
-    static func dataDirectory(_ wanted: String?) -> String {
+    /// The absolute path, with the default applied; `ofService` picks the directory for root.
+    static func dataDirectory(
+        _ wanted: String?, ofService: (ServiceFile) -> String = \.dataDirectory
+    ) -> String {
         let environment = ProcessInfo.processInfo.environment
         let chosen = wanted ?? environment["MAGPIE_DATA_DIR"]
         if let chosen, !chosen.isEmpty { return absolute(chosen) }
-        if geteuid() == 0, RootlessUser.current == nil { return "/var/lib/magpie" }
+        if geteuid() == 0 && RootlessUser.current == nil || ServiceStart.isUnit(environment) {
+            return ofService(ServiceFile())
+        }
         return "\(environment["HOME"] ?? "/")/.local/share/magpie"
     }
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Secrets
 
 /// The `--data-dir` option of the commands that act on an existing node.
 struct DataDirectoryOption: ParsableArguments {
@@ -12,5 +13,7 @@ struct DataDirectoryOption: ParsableArguments {
     var path: String { DaemonOptions.dataDirectory(dataDir) }
 
     /// The API of the daemon that runs in this directory.
-    var api: LocalAPI { LocalAPI(dataDirectory: path) }
+    var api: LocalAPI {
+        LocalAPI(dataDirectory: DaemonOptions.dataDirectory(dataDir) { $0.runningDirectory() })
+    }
 }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import Runner
+import Secrets
 
 /// `daemon doctor`: whether this machine can run tasks, and what it will not enforce.
 struct DoctorCommand: AsyncParsableCommand {
@@ -42,8 +43,11 @@ struct DoctorCommand: AsyncParsableCommand {
 
     func run() async throws {
         if let trialFolder { return try await runContainer(in: trialFolder) }
-        let variables = DaemonSettings.environment(ProcessInfo.processInfo.environment)
-        let directory = dataDirectory.path
+        let (directory, service) = (dataDirectory.path, ServiceFile())
+        // The service's node is examined with the service's options.
+        let inherited = directory == service.dataDirectory ? service.variables : [:]
+        let variables = DaemonSettings.environment(
+            inherited.merging(ProcessInfo.processInfo.environment) { $1 })
         var findings = Doctor.examine(Doctor.machine(for: directory))
         findings += try deviceFindings(variables)
         if !findings.contains(where: { $0.level == .error }) {
@@ -60,8 +64,10 @@ struct DoctorCommand: AsyncParsableCommand {
     private func deviceFindings(_ variables: [String: [String]]) throws -> [Doctor.Finding] {
         let given = ["resource": resources.resource, "cdi-dir": resources.cdiDir]
         let settings = try ResourceSettings(variables.merging(given.filter { !$1.isEmpty }) { $1 })
+        let catalog = settings.readCatalog()
         return Doctor.examine(
-            settings.readCatalog(), in: settings.cdiFolders, counts: settings.counts)
+            catalog, in: settings.cdiFolders, counts: settings.counts,
+            offering: settings.inventory(of: catalog))
     }
 
     private func runContainer(in folder: String) async throws {

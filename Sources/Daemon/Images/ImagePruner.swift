@@ -14,13 +14,18 @@ struct ImagePruner: Sendable {
     /// How often the limit is looked after.
     static let interval: Duration = .seconds(60)
 
-    /// Looks after the limit until it is canceled; tells what went wrong.
+    /// Looks after the limit until it is canceled; tells what it removes, and what goes wrong.
     func run(limitBytes: UInt64, notice: @Sendable (String) -> Void) async {
         while !Task.isCancelled {
             do {
                 try await Task.sleep(for: ImagePruner.interval)
                 guard try await service.store.sizeBytes() > limitBytes else { continue }
                 let removal = try await prune(limitBytes: limitBytes)
+                if !removal.images.isEmpty {
+                    notice(
+                        "removed this node's copy of \(removal.images.count) unused images to stay "
+                            + "within --image-max")
+                }
                 if removal.sizeBytesAfter > limitBytes {
                     notice(
                         "images use \(removal.sizeBytesAfter >> 20) MiB, more than --image-max, "

@@ -26,7 +26,9 @@ enum Daemon {
 
     static func run(_ settings: DaemonSettings, joining join: Join?) async throws {
         OpenFiles.raise()
+        ProcessLimits.allowLockedMemory()
         umask(0o022)
+        try settings.service?.checkDirectory(isJoining: join != nil)
         let directory = try DataDirectory(settings.dataDirectory)
         do {
             try await run(settings, join, directory)
@@ -48,13 +50,14 @@ enum Daemon {
         let logger = settings.logOutput.logger(level: settings.logLevel)
         let images = try openImages(settings)
         for notice in images.notices { logger.warning("\(notice)") }
-        let runner = try makeRunner(settings, images)
-        for warning in runner?.inventory.warnings ?? [] { logger.warning("\(warning)") }
-        for device in runner?.inventory.devices ?? [] {
-            logger.info("offering the device \(device.name)")
+        for warning in settings.service?.warnings ?? [] { logger.warning("\(warning)") }
+        let devices = settings.takesTasks ? DeviceWatch(settings.resources, logger: logger) : nil
+        let runner = try devices.map { try makeRunner(settings, images, $0.inventory) }
+        if let notice = runner?.runtimeNotice, settings.runtime == nil {
+            logger.warning("\(notice)")
         }
         do {
-            try await run(settings, join, directory, runner, images, logger)
+            try await run(settings, join, directory, runner, devices, images, logger)
         } catch {
             runner?.removeIfUnused()
             throw error
@@ -63,7 +66,7 @@ enum Daemon {
 
     private static func run(
         _ settings: DaemonSettings, _ join: Join?, _ directory: borrowing DataDirectory,
-        _ runner: ContainerRunner?, _ images: ImageStore, _ logger: Logger
+        _ runner: ContainerRunner?, _ devices: DeviceWatch?, _ images: ImageStore, _ logger: Logger
     ) async throws {
         let path = "\(settings.dataDirectory)/state.sqlite"
         let isKeyNew = directory.keys.areMissing
@@ -99,10 +102,19 @@ enum Daemon {
             await pruner.run(limitBytes: settings.imageSizeBytesMax) { logger.warning("\($0)") }
         }
         defer { imageTask.cancel() }
+        let (started, start) = AsyncStream<Void>.makeStream()
+        let deviceTask = Task {
+            guard let runner, let devices else { return }
+            // The driver drops the events of a node that does not run yet.
+            for await _ in started { break }
+            try? await devices.run(runner, report: driver.report)
+        }
+        defer { deviceTask.cancel() }
         let fresh = directory.fresh
         try await lifecycle.run(logger: logger) {
             fresh?.keep()
             try await driver.start(node, store: store)
+            start.finish()
             if let entry { try await enter(entry, driver) }
         } announce: {
             lifecycle.announce(node, configuration, $0)
@@ -165,17 +177,15 @@ enum Daemon {
     }
 
     private static func makeRunner(
-        _ settings: DaemonSettings, _ images: ImageStore
-    ) throws -> ContainerRunner? {
-        guard settings.takesTasks else { return nil }
+        _ settings: DaemonSettings, _ images: ImageStore, _ devices: DeviceInventory
+    ) throws -> ContainerRunner {
         do {
             var configuration = try RunnerConfiguration(
                 dataDirectory: settings.dataDirectory, nodeName: settings.name,
                 runtime: settings.runtime, rootfs: settings.rootfs,
                 volumesAllowed: settings.volumesAllowed)
             configuration.capacity = settings.capacity
-            configuration.devices = DeviceInventory(
-                settings.resources.readCatalog(), counts: settings.resources.counts)
+            configuration.devices = devices
             configuration.logSizeBytesMax = settings.logSizeBytesMax
             configuration.capabilitiesAllowed = settings.capabilitiesAllowed
             configuration.allowsHostNetwork = settings.allowsHostNetwork

@@ -10,6 +10,8 @@ import Runner
 /// What an operator has set, checked and with defaults.
 struct DaemonSettings {
     var dataDirectory: String
+    /// Set if this is the node of the machine's service, and the command line names no directory.
+    var service: ServiceStart?
     var name: String
     var bind: PeerAddress
     var advertise: PeerAddress?
@@ -78,6 +80,9 @@ struct DaemonSettings {
             values.merge(higher) { _, new in new }
         }
         try self.init(values)
+        guard given["data-dir"] == nil else { return }
+        service = ServiceStart(
+            directory: dataDirectory, environment: ProcessInfo.processInfo.environment)
     }
 
     init(_ values: [String: [String]]) throws {

@@ -16,6 +16,10 @@ struct ResourceSettings {
     /// What a resource takes there beside its name, at most.
     private static let entrySizeBytes = 6
 
+    /// Exists where NVIDIA's toolkit writes a spec at each boot, perhaps after the daemon has started.
+    private static let refreshUnit =
+        "/etc/systemd/system/multi-user.target.wants/nvidia-cdi-refresh.service"
+
     /// Reads the options; a later count of a resource replaces an earlier one.
     init(_ values: [String: [String]], labels: [String] = []) throws {
         cdiFolders = values["cdi-dir"] ?? DeviceCatalog.defaultFolders
@@ -47,9 +51,17 @@ struct ResourceSettings {
         }
     }
 
+    /// What a node offers with these specs.
+    func inventory(of catalog: DeviceCatalog) -> DeviceInventory {
+        let isRefreshed =
+            cdiFolders == DeviceCatalog.defaultFolders && Files.exists(Self.refreshUnit)
+        return DeviceInventory(catalog, counts: counts, expectsGPUSpec: isRefreshed)
+    }
+
     /// Reads the CDI specs, in whatever encoding they were saved.
     func readCatalog() -> DeviceCatalog {
-        DeviceCatalog(folders: cdiFolders) { path in
+        DeviceCatalog(folders: cdiFolders, areNamed: cdiFolders != DeviceCatalog.defaultFolders) {
+            path in
             do throws(TextFile.Failure) {
                 return try TextFile(path: path).lines.map(\.text).joined(separator: "\n")
             } catch {

@@ -1,4 +1,3 @@
-import Glibc
 import Model
 
 /// What is wrong with a spec is said before anything is made for it, and told apart: 127 what is
@@ -31,6 +30,15 @@ extension BundleWriter {
                 "UID or GID \(highest) is outside the task's user namespace (--userns); use an ID "
                     + "below \(Self.usersCount)")
         }
+    }
+
+    /// What a user should know about the task's files and devices.
+    ///
+    /// - Throws: `ContainerFailure` when it cannot have a device.
+    func notes(on plan: ContainerPlan) throws(ContainerFailure) -> [String] {
+        let hidden = plan.work.map { Files.names(in: plan.lower + Files.path($0.target)) } ?? []
+        let work = "the task's files hide those that its image has in \(TaskFiles.directory)"
+        return try checkDevices(plan) + (hidden.isEmpty ? [] : [work])
     }
 
     /// Checks that the task's user can execute its program.
@@ -113,17 +121,7 @@ extension BundleWriter {
                 "cannot mount a tmpfs at \(mount.target); use an absolute path other than /, "
                     + "outside /proc and /sys, with no . or .. in it")
         }
-        for limit in options.ulimits {
-            var own = rlimit()
-            let kind = __rlimit_resource_t(UInt32(limit.kind.rawValue))
-            guard limit.soft <= limit.hard, getrlimit(kind, &own) == 0,
-                limit.hard <= UInt64(own.rlim_max)
-            else {
-                throw RunnerError(
-                    "ulimit \(limit.kind.name) is too high; keep soft <= hard <= \(own.rlim_max), "
-                        + "this node's hard limit")
-            }
-        }
+        for limit in options.ulimits { try ProcessLimits.check(limit) }
     }
 
     /// How many users and groups a task has that has some of its own; the guard makes as many.

@@ -1,17 +1,15 @@
+import Foundation
 import Model
 
 /// What a container finds mounted.
 extension BundleWriter {
-    /// The default size of `/dev/shm`.
-    private static let shmSizeBytes: UInt64 = 64 << 20
-
     func mounts(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [OCIConfiguration.Mount] {
         let spec = plan.spec
         var mounts = kernelMounts(spec)
         mounts += plan.hostBinds.map {
             mount($0, "bind", $0, readOnlyBind($0) + ["nosuid", "nodev"])
         }
-        mounts += deviceMounts(plan)
+        mounts += deviceMounts(plan, paths)
         if plan.work != nil {
             let options = ["rbind", "rw", "nosuid", "nodev"]
             mounts.append(mount(TaskFiles.directory, "bind", paths.workPin, options))
@@ -37,7 +35,7 @@ extension BundleWriter {
     }
 
     private func kernelMounts(_ spec: TaskSpec) -> [OCIConfiguration.Mount] {
-        let shmSize = spec.options.shmSizeBytes ?? BundleWriter.shmSizeBytes
+        let shmSize = spec.options.shmSizeBytes ?? memorySizeBytes(of: spec)
         return [
             mount("/proc", "proc", "proc", ["nosuid", "noexec", "nodev"]),
             mount("/dev", "tmpfs", "tmpfs", ["nosuid", "strictatime", "mode=755", "size=65536k"]),
@@ -50,6 +48,16 @@ extension BundleWriter {
             mount("/dev/mqueue", "mqueue", "mqueue", ["nosuid", "noexec", "nodev"]),
             systemMount(spec),
         ] + (cgroups.isUsable ? [cgroupMount] : [])
+    }
+
+    /// The most memory that a task can get, so that a `/dev/shm` of this size never fills first.
+    ///
+    /// A tmpfs without any size reports no free space, and programs then avoid it.
+    private func memorySizeBytes(of spec: TaskSpec) -> UInt64 {
+        let machine = ProcessInfo.processInfo.physicalMemory
+        guard cgroups.isUsable else { return machine }
+        return spec.unnamedLimits.contains(.memory)
+            ? configuration.capacity?.memoryBytes ?? machine : spec.resources.memoryBytes
     }
 
     /// The task's own cgroup, from which Java, Go, .NET and others learn their limits.

@@ -37,7 +37,7 @@ struct BundleWriter {
             let lower = if let skeleton { skeleton } else { try lower(of: spec) }
             return try ContainerPlan(
                 spec, lower: lower,
-                hostBinds: skeleton == nil ? [] : HostRootfs.binds, volumeSources: sources,
+                hostBinds: skeleton == nil ? [] : HostRootfs.binds(), volumeSources: sources,
                 devices: devices)
         } catch {
             throw ContainerFailure(code: 125, message: "\(error)")
@@ -83,10 +83,25 @@ struct BundleWriter {
             let encoder = JSONEncoder()
             encoder.outputFormatting = .withoutEscapingSlashes
             let data = try encoder.encode(document(plan, paths, sandbox))
-            try Files.write(Array(data), to: "\(paths.bundle)/config.json")
+            let path = "\(paths.bundle)/config.json"
+            try Files.write(Array(data), to: path)
+            try showToHooks(path, of: plan, in: sandbox)
         } catch {
             throw ContainerFailure(code: 125, message: "\(error)")
         }
+    }
+
+    /// Lets hooks read the file where they run as root of the task's own user namespace.
+    ///
+    /// Only that root's group may, since the file has the task's variables. It must not become the
+    /// owner: exec sessions are built from the file.
+    private func showToHooks(
+        _ path: String, of plan: ContainerPlan, in sandbox: Sandbox
+    ) throws(RunnerError) {
+        guard plan.spec.options.hasUserNamespace, !plan.devices.hooks.isEmpty else { return }
+        guard let group = mappings("gid_map", of: sandbox).first?["hostID"],
+            chown(path, geteuid(), group) == 0, chmod(path, 0o640) == 0
+        else { throw Files.failure("let the devices' hooks read", path) }
     }
 
     // MARK: config.json
@@ -128,6 +143,8 @@ struct BundleWriter {
             process: process(plan, paths.id), mounts: mounts(plan, paths), linux: linux,
             annotations: rights.compiled.map { [SeccompFilter.annotation: $0] } ?? [:])
         document.annotations[BundleWriter.accountAnnotation] = spec.account.map { "\($0.user)" }
+        let threads = ThreadCounts.names(for: spec).joined(separator: ",")
+        document.annotations[ThreadCounts.annotation] = threads.isEmpty ? nil : threads
         addDevices(of: plan, paths, to: &document)
         return document
     }
@@ -186,7 +203,7 @@ struct BundleWriter {
         if let name = spec.name { settings.append("MAGPIE_TASK_NAME=\(name)") }
         if let hostname = spec.options.hostname { settings.append("HOSTNAME=\(hostname)") }
         if spec.options.terminal != nil { settings.append("TERM=xterm") }
-        return BundleWriter.merge(settings, spec.environment)
+        return BundleWriter.merge(settings + ThreadCounts.settings(for: spec), spec.environment)
     }
 
     /// Settings with others put in their places, or added.

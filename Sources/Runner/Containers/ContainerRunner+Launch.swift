@@ -113,7 +113,7 @@ extension ContainerRunner {
         if let hidden = cgroups.hidden { arguments += ["--hide", hidden] }
         if spec.options.hasUserNamespace { arguments += ["--users", "/proc/\(sandbox.process)"] }
         if configuration.rootlessUser != nil { arguments += ["--user-attributes"] }
-        arguments += mountArguments(plan, paths) + ["--"]
+        arguments += mountArguments(plan, paths) + bundles.nodeArguments(plan, paths) + ["--"]
         arguments += [
             configuration.conmon, "--api-version", "1", "-c", id, "-u", id, "-n", id, "-r",
             runtime.path, "-b", paths.bundle, "-p", paths.pidFile, "--conmon-pidfile",

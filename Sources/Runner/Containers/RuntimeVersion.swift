@@ -52,3 +52,14 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
                 + "so tasks could write to the host's /usr; \(remedy)")
     }
 }
+
+extension ContainerRunner {
+    /// Says that an installed crun was passed over for its age; `nil` if none was.
+    package var runtimeNotice: String? {
+        guard configuration.isRunc, let crun = Programs.locate("crun", in: Programs.searchPath),
+            let version = RuntimeVersion(of: crun), version.isTooOld
+        else { return nil }
+        return
+            "\(version) cannot make read-only mounts, so tasks run under \(configuration.runtime)"
+    }
+}

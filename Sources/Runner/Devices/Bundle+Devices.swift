@@ -4,7 +4,7 @@ import Model
 /// How a container's devices get into its `config.json`.
 extension BundleWriter {
     /// The mounts of the CDI specs, and those of device nodes that cannot be created.
-    func deviceMounts(_ plan: ContainerPlan) -> [OCIConfiguration.Mount] {
+    func deviceMounts(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [OCIConfiguration.Mount] {
         var mounts = plan.devices.mounts
         for (index, mount) in mounts.enumerated()
         where mount.options.contains("ro") && mount.isBind && Files.isDirectory(mount.source) {
@@ -14,11 +14,33 @@ extension BundleWriter {
         guard hasUserNamespace(plan) else { return mounts }
         // The runtime would mount them, too, but from the path that they have in the container.
         return mounts
-            + plan.devices.nodes.map {
-                .init(
-                    destination: $0.description.path, type: "bind", source: $0.hostPath,
+            + plan.devices.nodes.enumerated().map { index, node in
+                let isOwn = plan.spec.options.hasUserNamespace
+                return .init(
+                    destination: node.description.path, type: "bind",
+                    source: isOwn ? paths.deviceNode(index) : node.hostPath,
                     options: ["bind", "nosuid", "noexec"])
             }
+    }
+
+    /// The launcher's options that create the device nodes of a task with its own user namespace.
+    ///
+    /// The runtime may not create any there, and the host's would belong to `nobody`.
+    func nodeArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
+        guard plan.spec.options.hasUserNamespace, !plan.devices.nodes.isEmpty else { return [] }
+        var arguments = ["--nodes", paths.deviceNodes]
+        let user = plan.account.user
+        for (index, node) in plan.devices.nodes.enumerated() {
+            let device = node.description(for: user)
+            let kind = ["b": S_IFBLK, "p": S_IFIFO][device.type] ?? S_IFCHR
+            let owner = device.uid.flatMap { $0 < Self.usersCount ? $0 : nil } ?? user.user
+            let group = device.gid.flatMap { $0 < Self.usersCount ? $0 : nil } ?? user.group
+            let numbers = [kind | device.fileMode, device.major, device.minor, owner, group]
+            arguments += [
+                "--node", paths.deviceNode(index), numbers.map(String.init).joined(separator: " "),
+            ]
+        }
+        return arguments
     }
 
     /// Adds device nodes, their cgroup rules, groups and hooks.
@@ -28,12 +50,7 @@ extension BundleWriter {
         let devices = plan.devices
         guard !devices.nodes.isEmpty else { return }
         if !hasUserNamespace(plan) {
-            document.linux.devices = devices.nodes.map { node in
-                var device = node.description
-                device.uid = device.uid ?? plan.account.user.user
-                device.gid = device.gid ?? plan.account.user.group
-                return device
-            }
+            document.linux.devices = devices.nodes.map { $0.description(for: plan.account.user) }
         }
         for node in devices.nodes where node.description.type != "p" && !node.permissions.isEmpty {
             let device = node.description
@@ -43,7 +60,9 @@ extension BundleWriter {
                     minor: device.minor))
         }
         let own = document.process.user.additionalGids
-        document.process.user.additionalGids += deviceGroups(plan).filter { !own.contains($0) }
+        document.process.user.additionalGids += mapped(devices.groups, plan).filter {
+            !own.contains($0)
+        }
         addHooks(devices.hooks, paths, to: &document)
     }
 
@@ -71,9 +90,14 @@ extension BundleWriter {
         document.annotations["run.oci.hooks.stderr"] = paths.hookLog
     }
 
-    /// The devices' groups that exist in the container's user namespace.
+    /// The groups with which an exec session as another user can open the devices.
     func deviceGroups(_ plan: ContainerPlan) -> [UInt32] {
-        plan.devices.groups.filter { group in
+        mapped(plan.devices.groups + plan.devices.nodes.compactMap(\.openingGroup), plan)
+    }
+
+    /// Those of some groups that exist in the container's user namespace.
+    private func mapped(_ groups: [UInt32], _ plan: ContainerPlan) -> [UInt32] {
+        groups.filter { group in
             configuration.rootlessUser?.groups.contains(group)
                 ?? (!plan.spec.options.hasUserNamespace || group < Self.usersCount)
         }
@@ -83,39 +107,56 @@ extension BundleWriter {
     ///
     /// - Throws: `ContainerFailure` when a device node must be mounted, and the host has no file for it.
     func checkDevices(_ plan: ContainerPlan) throws(ContainerFailure) -> [String] {
+        let devices = plan.devices
         var notes: [String] = []
-        let hasGPUs = configuration.devices.offered.contains {
-            $0.spec.resource == ResourceCounts.gpu
-        }
-        if plan.spec.resources.counts[ResourceCounts.gpu] > 0, !hasGPUs {
+        let gpu = ResourceCounts.gpu
+        if plan.spec.resources.counts[gpu] > 0, !devices.resources.contains(gpu) {
             notes.append("no GPU device was added: this node only counts GPUs, and has no CDI spec")
         }
-        if let first = plan.devices.skippedMounts.first {
-            let others = plan.devices.skippedMounts.count - 1
+        if let first = devices.skippedFiles.first {
+            let others = devices.skippedFiles.count - 1
             notes.append(
                 "a task without an image cannot have the device's \(first)"
                     + (others > 0 ? " and \(others) more files" : ""))
         }
-        guard hasUserNamespace(plan) else { return notes }
+        if !devices.skippedHooks.isEmpty {
+            notes.append(
+                "the task has the node's own driver, so it ran without the device's "
+                    + devices.skippedHooks.joined(separator: " and "))
+        }
+        let groups = mapped(devices.groups, plan)
+        if let group = devices.groups.first(where: { !groups.contains($0) }) {
+            notes.append("the device's group \(group) does not exist in the task's user namespace")
+        }
+        return try notes + (configuration.rootlessUser == nil ? [] : checkHostNodes(devices.nodes))
+    }
+
+    /// A rootless node can only mount the host's device nodes as they are.
+    private func checkHostNodes(_ nodes: [DeviceNode]) throws(ContainerFailure) -> [String] {
         var restricted: [String] = []
-        for node in plan.devices.nodes {
-            var status = stat()
-            guard stat(node.hostPath, &status) == 0 else {
+        for node in nodes {
+            guard let status = Files.status(node.hostPath) else {
                 throw ContainerFailure(
                     code: 125,
                     message:
-                        "\(node.hostPath) does not exist on this node, and device nodes cannot "
-                        + "be created with --userns or on a rootless node; create it on the host")
+                        "\(node.hostPath) does not exist on this node, and a rootless node cannot "
+                        + "create device nodes; create it on the host")
             }
             if status.st_mode & 0o006 != 0o006 { restricted.append(node.description.path) }
         }
-        return notes
-            + restricted.prefix(1).map {
-                "\($0) keeps its owner and mode in a user namespace, and may not be accessible"
-            }
+        return restricted.prefix(1).map {
+            "\($0) keeps its owner and mode on a rootless node, and may not be accessible"
+        }
     }
 
     private func hasUserNamespace(_ plan: ContainerPlan) -> Bool {
         plan.spec.options.hasUserNamespace || configuration.rootlessUser != nil
     }
+}
+
+extension ContainerPaths {
+    /// Where the launcher creates device nodes, in a mount that the host does not see.
+    fileprivate var deviceNodes: String { "\(bundle)/nodes" }
+
+    fileprivate func deviceNode(_ index: Int) -> String { "\(deviceNodes)/\(index)" }
 }

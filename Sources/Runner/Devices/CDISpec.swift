@@ -1,7 +1,5 @@
 /// One file of the Container Device Interface: devices, and what a container needs to use them.
 ///
-/// Unknown fields, such as `intelRdt` and `netDevices`, are ignored.
-///
 /// Source: Container Device Interface Specification 0.7.0, "CDI JSON Specification".
 struct CDISpec: Sendable {
     /// A change to a container.
@@ -39,6 +37,8 @@ struct CDISpec: Sendable {
     let devices: [(name: String, edits: Edits)]
     /// What is applied once, with any of the devices.
     let edits: Edits
+    /// The places of what has no effect here, such as `intelRdt`, `netDevices` and misspelled fields.
+    let ignored: [String]
 
     /// The most entries of any list; NVIDIA's IMEX channels are 2,048 device nodes.
     static let listCountMax = 4_096
@@ -57,6 +57,18 @@ struct CDISpec: Sendable {
                 .text("letters, digits, '_', '-', '.' or ':'") { CDISpec.isName($0[...]) }
             return (name, try Edits(device.field("containerEdits")))
         }
+        let holders = try root.list("devices") { $0 }
+        var ignored = root.fields(besides: [
+            "cdiVersion", "kind", "annotations", "devices", "containerEdits",
+        ])
+        ignored += holders.flatMap {
+            $0.fields(besides: ["name", "annotations", "containerEdits"])
+        }
+        for holder in [root] + holders {
+            guard let edits = try holder.field("containerEdits") else { continue }
+            ignored += try CDISpec.ignored(inEdits: edits)
+        }
+        self.ignored = ignored
         guard !devices.isEmpty else { throw RunnerError("it lists no devices") }
         guard Set(devices.map(\.name)).count == devices.count else {
             throw RunnerError("it has two devices with the same name")
@@ -65,6 +77,28 @@ struct CDISpec: Sendable {
 
     /// The resource that its devices count as: the class of its kind.
     var resource: String { kind.drop { $0 != "/" }.dropFirst().lowercased() }
+
+    private static func ignored(inEdits edits: SpecValue) throws(RunnerError) -> [String] {
+        let lists: [(name: String, fields: [String])] = [
+            (
+                "deviceNodes",
+                [
+                    "path", "hostPath", "type", "major", "minor", "fileMode", "uid", "gid",
+                    "permissions",
+                ]
+            ),
+            ("mounts", ["hostPath", "containerPath", "type", "options"]),
+            ("hooks", ["hookName", "path", "args", "env", "timeout"]),
+        ]
+        var found = edits.fields(besides: lists.map(\.name) + ["env", "additionalGids"])
+        for list in lists {
+            found += try edits.list(list.name) { $0.fields(besides: list.fields) }.joined()
+        }
+        // The specification says so.
+        let groups = try edits.list("additionalGids") { (id) throws(RunnerError) in try id.number()
+        }
+        return found + (groups.contains(0) ? ["additionalGids: 0"] : [])
+    }
 
     private static func isName(_ text: Substring) -> Bool {
         !text.isEmpty

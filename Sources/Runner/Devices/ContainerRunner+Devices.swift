@@ -1,5 +1,5 @@
 import Foundation
-import Model
+package import Model
 
 /// Keeps the assignment of devices with the containers, and checks it against their processes.
 ///
@@ -17,8 +17,11 @@ extension ContainerRunner {
     /// Gives a container the devices that the core has chosen, and returns their edits.
     func claim(_ devices: [Device], for paths: ContainerPaths) throws -> DeviceEdits {
         guard !devices.isEmpty else { return DeviceEdits() }
+        deviceLock.lock()
+        defer { deviceLock.unlock() }
+        let inventory = inventory
         let entries = try devices.map { device in
-            guard let entry = configuration.devices.offered.first(where: { $0.device == device })
+            guard let entry = inventory.offered.first(where: { $0.device == device })
             else { throw DevicesUnavailable(reason: "the node has no device \(device.name)") }
             return entry
         }
@@ -31,18 +34,26 @@ extension ContainerRunner {
         let record = DeviceRecord(
             nodes: Set(entries.flatMap(\.exclusiveNodes)),
             hasCleanup: edits.hooks.contains { $0.stage == "poststop" })
-        try deviceLock.withLock {
-            for (id, other) in lock.withLock({ self.entries }) {
-                guard let held = other.devices?.devices(in: configuration.devices),
-                    let device = held.first(where: devices.contains),
-                    !other.hasEnded || !processes(of: ContainerPaths(id, configuration)).isEmpty
-                else { continue }
-                throw DevicesUnavailable(
-                    reason: "processes of task \(id.task) still hold the device \(device.name)")
-            }
-            update(paths.id) { $0.devices = record }
+        for (id, other) in lock.withLock({ self.entries }) {
+            guard let held = other.devices?.devices(in: inventory),
+                let device = held.first(where: devices.contains),
+                !other.hasEnded || !processes(of: ContainerPaths(id, configuration)).isEmpty
+            else { continue }
+            throw DevicesUnavailable(
+                reason: "processes of task \(id.task) still hold the device \(device.name)")
         }
+        update(paths.id) { $0.devices = record }
         return edits
+    }
+
+    /// Uses another inventory from now on; returns each container's devices by their names in it.
+    package func replaceInventory(with newer: DeviceInventory) -> [ContainerID: [Device]] {
+        deviceLock.withLock {
+            lock.withLock {
+                newerInventory = newer
+                return entries.compactMapValues { $0.devices?.devices(in: newer) }
+            }
+        }
     }
 
     /// Writes the assignment to disk, for the next daemon; call it before the container has a process.
@@ -61,16 +72,17 @@ extension ContainerRunner {
             failure.message.contains("executing hook") || failure.message.contains("hook #")
         else { return nil }
         let output = Files.text(paths.hookLog)?.split(separator: "\n").last
-        return failure.message + (output.map { ": \($0)" } ?? "")
+        return "a hook of the device's CDI spec failed: " + failure.message
+            + (output.map { ": \($0)" } ?? "")
     }
 
     /// Takes over the assignment of an earlier daemon; returns the devices by their present names.
     func adoptDevices(of id: ContainerID) -> [Device] {
         let paths = ContainerPaths(id, configuration)
-        guard let record = DeviceRecord.read(paths, configuration.devices) else { return [] }
+        guard let record = DeviceRecord.read(paths, inventory) else { return [] }
         update(id) { $0.devices = record }
         if entry(id)?.hasEnded == true { cleanDevices(of: id) }
-        return record.devices(in: configuration.devices)
+        return record.devices(in: inventory)
     }
 
     /// Has the runtime run the `poststop` hooks now, and not when the next task has the devices.

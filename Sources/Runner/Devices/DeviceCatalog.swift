@@ -14,6 +14,8 @@ package struct DeviceCatalog: Sendable {
         let edits: CDISpec.Edits
         /// The identities of its own device nodes.
         var nodes: Set<String>
+        /// Their paths in a container, by identity.
+        var paths: [String: String] = [:]
         /// Those that no other device of its kind has.
         var exclusiveNodes: Set<String> = []
         /// The place of its folder; a later one wins.
@@ -28,16 +30,32 @@ package struct DeviceCatalog: Sendable {
     private(set) var resources: Set<String> = []
     /// Whether there may be devices of an unknown class.
     private(set) var hasUnreadableSpec = false
+    /// The folders, the specs and the host's files that they name.
+    private var sources = FileStamps()
+
+    /// Whether reading the folders again would give the same.
+    package var isCurrent: Bool { sources.areCurrent }
 
     /// Where CDI specs usually are; the later folder wins.
     package static let defaultFolders = ["/etc/cdi", "/var/run/cdi"]
 
     /// Reads the `.json`, `.yaml` and `.yml` files in some folders, which need not exist.
-    package init(folders: [String], read: (_ path: String) throws -> String) {
+    ///
+    /// A missing folder is a problem only if the operator has named it.
+    package init(folders: [String], areNamed: Bool = false, read: (_ path: String) throws -> String)
+    {
         var named: [Entry] = []
         for (rank, folder) in folders.enumerated() {
+            sources.add(folder + "/.")
+            if areNamed, !Files.exists(folder) {
+                problems.append("the CDI folder \(folder) does not exist; check --cdi-dir")
+            }
             for file in specFiles(in: folder) {
+                sources.add(Files.realPath(file))
                 do {
+                    // Reading a pipe would never end.
+                    let mode = Files.status(Files.realPath(file))?.st_mode ?? S_IFREG
+                    guard mode & S_IFMT == S_IFREG else { throw RunnerError("it is not a file") }
                     add(try CDISpec(text: try read(file)), file: file, rank: rank, to: &named)
                 } catch {
                     hasUnreadableSpec = true
@@ -63,15 +81,21 @@ package struct DeviceCatalog: Sendable {
         return Files.names(in: folder).filter { name in
             !name.hasPrefix(".")
                 && [".json", ".yaml", ".yml"].contains(where: name.lowercased().hasSuffix)
-        }.map { "\(folder)/\($0)" }.filter { path in
-            // Reading a pipe would never end.
-            var status = stat()
-            return stat(path, &status) != 0 || status.st_mode & S_IFMT == S_IFREG
-        }
+        }.map { "\(folder)/\($0)" }
     }
 
     private mutating func add(_ spec: CDISpec, file: String, rank: Int, to named: inout [Entry]) {
         resources.insert(spec.resource)
+        let hostFiles = ([spec.edits] + spec.devices.map(\.edits)).flatMap { edits in
+            edits.nodes.map(\.hostPath) + edits.mounts.map(\.source) + edits.hooks.map(\.call.path)
+        }
+        for path in Set(hostFiles) { sources.add(Files.realPath(path)) }
+        if let first = spec.ignored.first {
+            let others = spec.ignored.count > 1 ? " and \(spec.ignored.count - 1) more" : ""
+            problems.append(
+                "the CDI spec \(file) has \(first.debugDescription)\(others), which Magpie does "
+                    + "not apply; check the spelling, and whether the device works without")
+        }
         let new = spec.devices.map {
             Entry(
                 name: "\(spec.kind)=\($0.name)", file: file, spec: spec, edits: $0.edits, nodes: [],
@@ -89,8 +113,11 @@ package struct DeviceCatalog: Sendable {
     /// One entry for each device among the names of one kind.
     private mutating func distinct(among named: [Entry]) -> [Entry] {
         let hasSingleNames = named.contains { !$0.name.hasSuffix("=all") }
-        let usable = named.filter { !hasSingleNames || !$0.name.hasSuffix("=all") }
+        let present = named.filter { !hasSingleNames || !$0.name.hasSuffix("=all") }
             .sorted { $0.rank > $1.rank }.compactMap { withNodes($0) }
+        let current = CurrentDevices(present)
+        problems += current.problems
+        let usable = current.entries
         var smallest: [Entry] = []
         for entry in usable
         where !smallest.contains(where: { $0.nodes == entry.nodes })
@@ -102,6 +129,9 @@ package struct DeviceCatalog: Sendable {
         for index in smallest.indices {
             smallest[index].exclusiveNodes = smallest[index].nodes.filter { uses[$0] == 1 }
         }
+        problems += smallest.filter(\.exclusiveNodes.isEmpty).map {
+            "skipped the device \($0.name) in \($0.file): other devices have all of its nodes"
+        }
         return smallest.filter { !$0.exclusiveNodes.isEmpty }
     }
 
@@ -109,12 +139,17 @@ package struct DeviceCatalog: Sendable {
     private mutating func withNodes(_ entry: Entry) -> Entry? {
         do throws(RunnerError) {
             let shared = Set(try entry.spec.edits.nodes.map(DeviceNode.init).map(\.identity))
-            let own = Set(try entry.edits.nodes.map(DeviceNode.init).map(\.identity))
             var entry = entry
+            for node in try entry.edits.nodes.map(DeviceNode.init) {
+                entry.paths[node.identity] = node.description.path
+            }
+            let own = Set(entry.paths.keys)
             // Under WSL the only node is among the edits for all devices.
             let hasOneDevice = entry.spec.devices.allSatisfy { device in
                 device.edits.nodes.allSatisfy { node in
-                    entry.spec.edits.nodes.contains { $0.hostPath == node.hostPath }
+                    entry.spec.edits.nodes.contains {
+                        $0.hostPath == node.hostPath && $0.path == node.path
+                    }
                 }
             }
             entry.nodes = hasOneDevice ? shared : own.subtracting(shared)

@@ -7,8 +7,12 @@ struct DeviceEdits {
     private(set) var mounts: [OCIConfiguration.Mount] = []
     private(set) var hooks: [CDISpec.Hook] = []
     private(set) var groups: [UInt32] = []
-    /// The mounts that were left out because the container has no place for them.
-    private(set) var skippedMounts: [String] = []
+    /// The resources that the devices count as.
+    private(set) var resources: Set<String> = []
+    /// The mounts and links that were left out because the container has no place for them.
+    private(set) var skippedFiles: [String] = []
+    /// The names of the hooks that were left out because they would write to the host's files.
+    private(set) var skippedHooks: [String] = []
 
     /// NVIDIA's hooks that install the driver's libraries in an image.
     private static let libraryHooks = ["update-ldcache", "enable-cuda-compat"]
@@ -22,13 +26,14 @@ struct DeviceEdits {
     init(for devices: [DeviceCatalog.Entry]) throws(RunnerError) {
         var files: Set<String> = []
         for device in devices {
+            resources.insert(device.spec.resource)
             do throws(RunnerError) {
                 if files.insert(device.file).inserted { try add(device.spec.edits) }
                 try add(device.edits)
             } catch {
                 throw RunnerError(
                     "cannot apply the CDI spec \(device.file): \(error); check the driver, or "
-                        + "generate the spec again and restart the daemon")
+                        + "generate the spec again")
             }
         }
         guard !devices.isEmpty else { return }
@@ -88,7 +93,7 @@ struct DeviceEdits {
             if isReadOnly(mount.destination) {
                 if source == Files.realPath(mount.destination) { continue }
                 guard root.entry(mount.destination) != nil else {
-                    skippedMounts.append(mount.destination)
+                    skippedFiles.append(mount.destination)
                     continue
                 }
             }
@@ -96,22 +101,33 @@ struct DeviceEdits {
             mounts.append(mount)
         }
         guard !root.mounts.isEmpty else { return }
+        skippedHooks += Self.libraryHooks.filter { name in
+            hooks.contains { $0.call.args.contains(name) }
+        }
         hooks.removeAll { $0.call.args.contains(where: Self.libraryHooks.contains) }
-        hooks = hooks.compactMap { $0.withoutLinks(where: isReadOnly) }
+        var missing: [String] = []
+        hooks = hooks.compactMap { hook in
+            hook.withoutLinks { link in
+                guard isReadOnly(Files.path(Files.components(link).dropLast())) else {
+                    return false
+                }
+                if root.entry(link) == nil { missing.append(link) }
+                return true
+            }
+        }
+        skippedFiles += missing
     }
 }
 
 extension CDISpec.Hook {
     /// NVIDIA's `create-symlinks --link TARGET::LINK …` without some links; `nil` if none is left.
-    fileprivate func withoutLinks(where isDropped: (_ folder: String) -> Bool) -> Self? {
+    fileprivate func withoutLinks(where isDropped: (_ link: String) -> Bool) -> Self? {
         guard call.args.contains("create-symlinks") else { return self }
         var hook = self
         hook.call.args = []
         for word in call.args {
             let parts = word.split(separator: "::")
-            if parts.count == 2,
-                isDropped(Files.path(Files.components(String(parts[1])).dropLast()))
-            {
+            if parts.count == 2, isDropped(String(parts[1])) {
                 if hook.call.args.last == "--link" { hook.call.args.removeLast() }
             } else {
                 hook.call.args.append(word)

@@ -9,26 +9,31 @@ package struct DeviceInventory: Sendable {
     /// The devices that tasks may get.
     private(set) var offered: [DeviceCatalog.Entry] = []
 
+    /// How many warnings about single devices are kept; a spec may have thousands of nodes.
+    static let deviceWarningsMax = 32
+
     /// Offers nothing.
     package init() {}
 
     /// Offers all GPUs, and the devices of other classes that the operator has named.
     ///
     /// A count for a resource with devices limits how many are offered. Without devices it is a plain
-    /// count, except for GPUs whose spec may be the one that was skipped.
-    package init(_ catalog: DeviceCatalog, counts wanted: [String: UInt32]) {
+    /// count, except for GPUs whose spec may be the one that was skipped, or is yet to be written.
+    package init(
+        _ catalog: DeviceCatalog, counts wanted: [String: UInt32], expectsGPUSpec: Bool = false
+    ) {
         warnings = catalog.problems
         let gpu = ResourceCounts.gpu
         for name in Set(wanted.keys).union([gpu]).sorted() {
             let found = catalog.entries.filter { $0.spec.resource == name }
             let count = wanted[name] ?? UInt32(found.count)
             let isDescribed = catalog.resources.contains(name)
-            guard isDescribed || name == gpu && catalog.hasUnreadableSpec else {
+            guard isDescribed || name == gpu && (catalog.hasUnreadableSpec || expectsGPUSpec) else {
                 counts[name] = count
                 guard name == gpu, count > 0 else { continue }
                 warnings.append(
                     "--resource gpu=\(count): no CDI spec describes a GPU, so GPUs are only counted "
-                        + "and tasks get no device; generate a spec, and restart the daemon")
+                        + "and tasks get no device; generate a spec")
                 continue
             }
             offered += found.prefix(Int(count))
@@ -38,14 +43,29 @@ package struct DeviceInventory: Sendable {
                 "--resource \(name)=\(count): the CDI specs have \(found.count) usable devices, so "
                     + "the node offers \(found.count)")
         }
+        warnings += Self.warnings(about: offered)
+    }
+
+    private static func warnings(about entries: [DeviceCatalog.Entry]) -> [String] {
         var seen: Set<String> = []
-        for entry in offered {
-            do {
-                _ = try DeviceEdits(for: [entry])
+        let all = entries.flatMap { entry -> [String] in
+            do throws(RunnerError) {
+                return try DeviceEdits(for: [entry]).nodes.compactMap(\.discrepancy).map {
+                    "the CDI spec \(entry.file) is outdated: \($0); generate the spec again"
+                }
             } catch {
-                if seen.insert(error.description).inserted { warnings.append(error.description) }
+                return [error.description]
             }
-        }
+        }.filter { seen.insert($0).inserted }
+        let rest = all.count - deviceWarningsMax
+        return Array(all.prefix(deviceWarningsMax))
+            + (rest > 0 ? ["the CDI specs have \(rest) more such problems"] : [])
+    }
+
+    /// Whether both offer the same amounts, and the same hardware under the same names.
+    package func offersSame(as other: DeviceInventory) -> Bool {
+        counts == other.counts && devices == other.devices
+            && offered.map(\.nodes) == other.offered.map(\.nodes)
     }
 
     /// The devices that tasks may get.

@@ -1,17 +1,21 @@
 import Glibc
 
-/// A device node of a CDI spec, completed from the host's file.
+/// A device node of a CDI spec, completed and corrected from the host's file.
 struct DeviceNode: Sendable {
-    /// The node as a runtime creates it; without a UID it belongs to the task's user.
+    /// The node as the spec has it; `description(for:)` is what a runtime creates.
     let description: OCIConfiguration.Device
     /// The host's file, without links.
     let hostPath: String
     /// What the device cgroup allows: some of `rwm`.
     let permissions: String
+    /// How the spec's numbers disagree with the host, and which of them count.
+    private(set) var discrepancy: String?
 
     /// The major number of `/dev/null` and its like, which every container has anyway.
     private static let memoryMajor: UInt32 = 1
 
+    /// The host's node counts: numbers that the kernel assigns can change with each boot.
+    ///
     /// - Throws: `RunnerError` when neither the spec nor the host has the device's numbers.
     init(_ node: CDISpec.Node) throws(RunnerError) {
         hostPath = Files.realPath(node.hostPath)
@@ -20,21 +24,50 @@ struct DeviceNode: Sendable {
         let exists = stat(hostPath, &status) == 0
         let hostType =
             exists ? [S_IFCHR: "c", S_IFBLK: "b", S_IFIFO: "p"][status.st_mode & S_IFMT] : nil
-        let type = node.type == "u" ? "c" : node.type ?? hostType ?? "c"
+        var type = node.type == "u" ? "c" : node.type ?? hostType ?? "c"
         var numbers = (major: node.major ?? 0, minor: node.minor ?? 0)
-        if numbers.major == 0, type != "p" {
-            guard hostType == type else {
-                throw RunnerError(
-                    "\(node.hostPath) \(exists ? "is not such a device node" : "does not exist")")
+        let written = "\(type) \(numbers.major):\(numbers.minor)"
+        let lack = "\(node.hostPath) \(exists ? "is not such a device node" : "does not exist")"
+        if type != "p" {
+            let hasNumbers = numbers.major != 0
+            guard hasNumbers || hostType == type else { throw RunnerError(lack) }
+            if let hostType, hostType != "p" {
+                // Source: major(3) and minor(3) of glibc, which are macros.
+                let id = UInt64(status.st_rdev)
+                numbers = (UInt32(id >> 8 & 0xFFF), UInt32(id & 0xFF | id >> 12 & 0xFF_FF00))
+                type = hostType
+                let real = "\(type) \(numbers.major):\(numbers.minor)"
+                if hasNumbers, real != written {
+                    discrepancy =
+                        "\(node.hostPath) is \(real) on this host, not \(written); tasks get the "
+                        + "host's device"
+                }
+            } else {
+                discrepancy =
+                    "\(lack) on this host; tasks get \(written), which may be another device"
             }
-            // Source: major(3) and minor(3) of glibc, which are macros.
-            let id = UInt64(status.st_rdev)
-            numbers = (UInt32(id >> 8 & 0xFFF), UInt32(id & 0xFF | id >> 12 & 0xFF_FF00))
         }
         description = OCIConfiguration.Device(
             path: node.path, type: type, major: numbers.major, minor: numbers.minor,
             fileMode: (node.fileMode ?? (hostType == nil ? 0o666 : status.st_mode)) & 0o777,
             uid: node.uid, gid: node.gid ?? (hostType == nil ? nil : status.st_gid))
+    }
+
+    /// The container's own copy of the node, which belongs to the task's user if it would be closed to them.
+    ///
+    /// Giving them the node's group instead would also open that group's files in volumes.
+    func description(for user: ProcessUser) -> OCIConfiguration.Device {
+        var device = description
+        device.gid = device.gid ?? user.group
+        let isInGroup = ([user.group] + user.otherGroups).contains { $0 == device.gid }
+        let isOpen = device.fileMode >> (isInGroup ? 3 : 0) & 0o6 == 0o6
+        if device.uid == nil || !isOpen { device.uid = user.user }
+        return device
+    }
+
+    /// The group through which other users of the container can open it; `nil` if they need none.
+    var openingGroup: UInt32? {
+        description.fileMode & 0o066 == 0o060 && description.gid != 0 ? description.gid : nil
     }
 
     /// What is the same for all names of the device, and differs between devices.

@@ -56,6 +56,15 @@ struct SpecValue {
         return SpecValue(value, at: path.isEmpty ? name : "\(path).\(name)")
     }
 
+    /// The places of this object's fields other than some; none if it is no object.
+    func fields(besides known: [String]) -> [String] {
+        guard case .mapping(let mapping) = node else { return [] }
+        let known = known.map { $0.lowercased() }
+        return mapping.compactMap { $0.key.scalar?.string }
+            .filter { !known.contains($0.lowercased()) }
+            .map { path.isEmpty ? $0 : "\(path).\($0)" }
+    }
+
     /// A field that must be there.
     func required(_ name: String) throws(RunnerError) -> SpecValue {
         guard let value = try field(name) else { throw failure("has no '\(name)'") }

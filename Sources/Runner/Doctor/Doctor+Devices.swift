@@ -4,9 +4,9 @@ import Model
 extension Doctor {
     /// What a node would offer with these specs and `--resource` counts, and what it would skip.
     package static func examine(
-        _ catalog: DeviceCatalog, in folders: [String], counts: [String: UInt32]
+        _ catalog: DeviceCatalog, in folders: [String], counts: [String: UInt32],
+        offering inventory: DeviceInventory
     ) -> [Finding] {
-        let inventory = DeviceInventory(catalog, counts: counts)
         let names = catalog.resources.union(counts.keys).union([ResourceCounts.gpu]).sorted()
         let offers = names.map { name in
             let devices = inventory.devices.filter { $0.resource == name }.map(\.name)

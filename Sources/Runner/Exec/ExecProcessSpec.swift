@@ -46,7 +46,9 @@ struct ExecProcessSpec {
             for kind in ["inheritable", "ambient"] { capabilities[kind] = nil }
         }
         if program.terminal != nil { added.insert("TERM=xterm", at: 0) }
-        let environment = BundleWriter.merge(settings, added)
+        let threads = annotations?[ThreadCounts.annotation] as? String ?? ""
+        let environment = BundleWriter.merge(
+            ThreadCounts.yielding(settings, to: added, annotated: threads), added)
         let place = program.workingDirectory ?? directory
         // An image may start its program below a directory that is closed to the account.
         let isTasksOwn = account != nil && Files.linkTarget("/proc/\(process)/cwd") == place

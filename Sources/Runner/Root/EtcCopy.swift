@@ -7,6 +7,8 @@ import Glibc
 struct EtcCopy {
     /// Everything that was looked at; when one of these changes, the copy is outdated.
     private(set) var sources = FileStamps()
+    /// What would have been copied and was not, each with its reason.
+    private(set) var omissions: [String] = []
     private let host: String
     private let destination: String
     /// Paths that were handled with all that is below them.
@@ -22,6 +24,8 @@ struct EtcCopy {
     /// How much is copied in all, in bytes; a few megabytes are usual.
     static let sizeBytesMax = 256 << 20
     private static let linksMax = 16
+    private static let notPublic = "not readable by all users"
+    private static let secretName = "its name suggests credentials"
 
     /// `host` is the prefix of the host's paths, `destination` the skeleton's root.
     init(host: String, destination: String) {
@@ -67,6 +71,7 @@ struct EtcCopy {
 
     private mutating func copy(_ path: [String], links: Int) throws(RunnerError) {
         guard done.count < EtcCopy.entriesMax, done.insert(path).inserted else { return }
+        if done.count == EtcCopy.entriesMax { omit(["etc"], "its entries after \(done.count)") }
         let source = host + Files.path(path)
         if let target = try copyLink(path) {
             try follow(target, links: links + 1)
@@ -98,27 +103,45 @@ struct EtcCopy {
         let isShown = mode & S_IFMT == S_IFDIR && mode & 0o005 == 0o005 && !isHidden(path)
         directories[path] = isShown
         if isShown { try Files.makeDirectory(destination + Files.path(path), mode: 0o755) }
+        if !isShown, mode & S_IFMT == S_IFDIR {
+            omit(path, isHidden(path) ? Self.secretName : Self.notPublic)
+        }
         return isShown
     }
 
     private mutating func copyFile(_ source: String, to path: [String]) throws(RunnerError) {
-        guard !isHidden(path) else { return }
-        sources.add(source)
+        if !isHidden(path) { sources.add(source) }
+        guard let kind = Files.status(source)?.st_mode, kind & S_IFMT != S_IFDIR else { return }
+        guard !isHidden(path) else { return omit(path, Self.secretName) }
         // The mode is checked on the open file, so that a swap in between shows nothing secret.
         let file = open(source, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-        guard file >= 0 else { return }
+        guard file >= 0 else { return omit(path, Self.notPublic) }
         defer { close(file) }
         var status = stat()
-        guard fstat(file, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
-            status.st_mode & 0o004 != 0, status.st_size <= EtcCopy.fileSizeBytesMax,
-            sizeBytes + status.st_size <= EtcCopy.sizeBytesMax,
-            let content = Files.read(from: file, offset: 0, limit: status.st_size),
-            !EtcAllowlist.holdsPrivateKey(Data(content))
-        else { return }
+        guard fstat(file, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
+            return omit(path, "not a regular file")
+        }
+        guard status.st_mode & 0o004 != 0 else { return omit(path, Self.notPublic) }
+        guard status.st_size <= EtcCopy.fileSizeBytesMax,
+            sizeBytes + status.st_size <= EtcCopy.sizeBytesMax
+        else { return omit(path, "too large") }
+        guard let content = Files.read(from: file, offset: 0, limit: status.st_size) else {
+            return omit(path, "unreadable")
+        }
+        guard !EtcAllowlist.holdsPrivateKey(Data(content)) else {
+            return omit(path, "holds a private key")
+        }
         sizeBytes += content.count
         let copy = destination + Files.path(path)
         try Files.write(content, to: copy)
         chmod(copy, status.st_mode & 0o001 == 0 ? 0o644 : 0o755)
+    }
+
+    private mutating func omit(_ path: [String], _ reason: String) {
+        // Each task has its own version of these.
+        let own = ["hosts", "hostname", "resolv.conf", "mtab"]
+        guard path.count != 2 || !own.contains(path[1]) else { return }
+        omissions.append("\(Files.path(path).debugDescription) (\(reason))")
     }
 
     private func isHidden(_ path: [String]) -> Bool {

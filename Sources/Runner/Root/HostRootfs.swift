@@ -33,8 +33,31 @@ final class HostRootfs: @unchecked Sendable {
         "aspell", "ca-certificates", "dictionaries-common", "ghc", "ghostscript", "ispell", "texmf",
     ].map { "/var/lib/\($0)" }
 
+    /// Patterns for the names in `/opt` under which GPU vendors install their libraries and tools.
+    private static let gpuStacks = ["rocm", "rocm-*", "amdgpu", "amdgpu-pro", "cuda", "cuda-*"]
+
+    /// Where a task finds the list of what its `/etc` lacks, and why.
+    static let omissionsPath = "/etc/magpie-omitted"
+
     /// The host's directories that are mounted read-only, each at its own path.
-    static var binds: [String] { ["/usr"] + packageData.filter(Files.isDirectory) }
+    static func binds(on host: String = "") -> [String] {
+        let installed = Files.names(in: "\(host)/opt").filter { name in
+            gpuStacks.contains { fnmatch($0, name, 0) == 0 }
+        }
+        let stacks = (installed + ["intel/oneapi"]).map { "/opt/\($0)" }
+        return ["/usr"] + packageData.filter { Files.isDirectory(host + $0) }
+            + stacks.filter { isPublic(host + $0, below: host) }
+    }
+
+    /// Whether every user of the host can list a directory, wherever its links lead.
+    private static func isPublic(_ path: String, below host: String) -> Bool {
+        let names = Files.components(Files.realPath(path))
+        guard Files.isDirectory(path), !names.isEmpty else { return false }
+        return names.indices.dropFirst(Files.components(host).count).allSatisfy { index in
+            let needed: mode_t = index == names.count - 1 ? 0o005 : 0o001
+            return (Files.status(Files.path(names[...index]))?.st_mode ?? 0) & needed == needed
+        }
+    }
 
     /// Keeps skeletons in `directory`; `host` is the prefix of the host's paths, for tests.
     init(directory: String, host: String = "") throws(RunnerError) {
@@ -87,8 +110,11 @@ final class HostRootfs: @unchecked Sendable {
             var copy = EtcCopy(host: host, destination: path)
             try copy.add(listed: EtcAllowlist.paths(on: host), linked: linked)
             // Each task gets its own where it has a network; some programs want one regardless.
-            try Files.write([], to: "\(path)/etc/resolv.conf")
-            chmod("\(path)/etc/resolv.conf", 0o644)
+            let omissions = Array(copy.omissions.map { $0 + "\n" }.joined().utf8)
+            for (file, content) in [("/etc/resolv.conf", []), (Self.omissionsPath, omissions)] {
+                try Files.write(content, to: path + file)
+                chmod(path + file, 0o644)
+            }
             symlink("../proc/self/mounts", "\(path)/etc/mtab")
             return Skeleton(name: name, sources: copy.sources)
         } catch {
@@ -98,7 +124,7 @@ final class HostRootfs: @unchecked Sendable {
     }
 
     private func makeDirectories(in path: String) throws(RunnerError) {
-        for name in HostRootfs.directories + HostRootfs.binds {
+        for name in HostRootfs.directories + HostRootfs.binds(on: host) {
             try Files.makeDirectory("\(path)/\(name)", mode: 0o755)
         }
         for name in ["tmp", "var/tmp"] where chmod("\(path)/\(name)", 0o1777) != 0 {
@@ -110,5 +136,20 @@ final class HostRootfs: @unchecked Sendable {
                 throw Files.failure("create", "\(path)/\(name)")
             }
         }
+    }
+}
+
+extension ContainerRunner {
+    /// Builds the root file system of tasks without an image; returns what its `/etc` lacks, if anything.
+    ///
+    /// Call it after `recover()`. A failure is reported by the first task that needs that root.
+    package func describeHostRoot() -> String? {
+        guard configuration.rootfs == nil, let root = try? prepareHostRoot(),
+            let lines = Files.text(root + HostRootfs.omissionsPath)?.split(separator: "\n"),
+            let first = lines.first
+        else { return nil }
+        return
+            "tasks without an image lack \(lines.count) of the settings in /etc, such as \(first); "
+            + "'client run cat \(HostRootfs.omissionsPath)' lists them"
     }
 }

@@ -1,0 +1,74 @@
+import CShims
+import NodeIO
+import Runner
+import Secrets
+
+/// Checks the start of the machine's own node: the one that the systemd unit runs.
+///
+/// Units before 0.3.0 overrode the data directory in their environment file, so an upgraded machine
+/// can have its node in the usual directory while the file names another.
+struct ServiceStart {
+    private let directory: String
+    private let file: ServiceFile
+    private let environment: [String: String]
+
+    private static let usual = ServiceFile.usualDirectory
+
+    /// Whether systemd has started this process from the unit, which has `StateDirectory=magpie`.
+    static func isUnit(_ environment: [String: String]) -> Bool {
+        environment["STATE_DIRECTORY"]?.split(separator: ":").contains(usual[...]) == true
+    }
+
+    /// `nil` unless the unit runs the daemon, or the directory is the one that it would use.
+    init?(directory: String, environment: [String: String]) {
+        file = ServiceFile()
+        guard Self.isUnit(environment) || directory == file.dataDirectory else { return nil }
+        self.directory = directory
+        self.environment = environment
+    }
+
+    /// Refuses to found a cluster beside the node that the machine has had so far.
+    func checkDirectory(isJoining: Bool) throws {
+        guard !isJoining, leavesNodeBehind, !Self.hasNode(directory) else { return }
+        throw StartFailure(
+            "the data directory \(directory.debugDescription) holds no node, but \(Self.usual) "
+                + "does, and starting would create a new, empty cluster. To keep that node, remove "
+                + "MAGPIE_DATA_DIR from \(ServiceFile.path) (or data-dir from the configuration "
+                + "file), or drain and stop the node and move its directory. For a new cluster, "
+                + "rename \(Self.usual)")
+    }
+
+    /// What the operator's settings leave unused.
+    var warnings: [String] {
+        var warnings: [String] = []
+        if leavesNodeBehind {
+            warnings.append(
+                "using the data directory \(directory.debugDescription); \(Self.usual) holds another "
+                    + "node, which the service of releases before 0.3.0 ran; if that is the right "
+                    + "one, remove MAGPIE_DATA_DIR from \(ServiceFile.path), and otherwise rename "
+                    + Self.usual)
+        }
+        guard Self.isUnit(environment) else { return warnings }
+        for (name, value) in file.variables.sorted(by: { $0.key < $1.key })
+        where name.hasPrefix("MAGPIE_") && !value.isEmpty {
+            let place = "\(ServiceFile.path): \(name.debugDescription)"
+            if name != "MAGPIE_CONFIG", DaemonSettings.environment([name: value]).isEmpty {
+                warnings.append("\(place) is no option of the daemon; see 'daemon start --help'")
+            } else if environment[name] == nil {
+                warnings.append("\(place) was not passed on by systemd; write it without 'export'")
+            }
+        }
+        return warnings
+    }
+
+    private var leavesNodeBehind: Bool {
+        // A link or a bind mount may make both the same directory.
+        Self.hasNode(Self.usual)
+            && magpie_inode("\(directory)/state.sqlite")
+                != magpie_inode("\(Self.usual)/state.sqlite")
+    }
+
+    private static func hasNode(_ directory: String) -> Bool {
+        Files.exists("\(directory)/state.sqlite")
+    }
+}

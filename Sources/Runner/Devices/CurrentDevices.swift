@@ -1,0 +1,52 @@
+/// The devices of one kind, without those that describe a GPU as it was partitioned at another time.
+///
+/// A whole GPU and its MIG slices have different names, and each has device nodes that the other lacks.
+/// Only the node of the GPU itself shows that they are one piece of hardware.
+struct CurrentDevices {
+    typealias Entry = DeviceCatalog.Entry
+
+    /// The devices that remain, in their order.
+    private(set) var entries: [Entry] = []
+    /// One sentence for each device that was dropped.
+    private(set) var problems: [String] = []
+
+    /// Nodes of a driver, which specs may repeat in each device.
+    private static let controlNodes: Set<String> = [
+        "/dev/kfd", "/dev/dxg", "/dev/vfio/vfio", "/dev/nvidiactl", "/dev/nvidia-modeset",
+        "/dev/nvidia-uvm", "/dev/nvidia-uvm-tools",
+    ]
+
+    /// Takes entries with their nodes, those of later folders first.
+    init(_ all: [Entry]) {
+        let sets = Set(all.map(\.nodes))
+        // A name for several devices replaces none of them.
+        let singles = all.filter { entry in
+            sets.count { $0.isStrictSubset(of: entry.nodes) } < 2
+        }
+        var reported: Set<Set<String>> = []
+        for entry in all {
+            guard let newer = singles.first(where: { Self.replaces($0, entry) }) else {
+                entries.append(entry)
+                continue
+            }
+            guard reported.insert(entry.nodes).inserted else { continue }
+            problems.append(
+                "skipped the device \(entry.name) in \(entry.file): \(newer.name) in \(newer.file) "
+                    + "is the same hardware; remove the outdated spec, or generate it again")
+        }
+    }
+
+    /// A later folder wins; within one folder, slices win over their GPU.
+    private static func replaces(_ newer: Entry, _ older: Entry) -> Bool {
+        let wins =
+            newer.rank == older.rank ? isSlice(newer) && !isSlice(older) : newer.rank > older.rank
+        guard wins, newer.nodes != older.nodes else { return false }
+        return newer.nodes.intersection(older.nodes).contains {
+            !controlNodes.contains(newer.paths[$0] ?? "")
+        }
+    }
+
+    private static func isSlice(_ entry: Entry) -> Bool {
+        entry.paths.values.contains { $0.hasPrefix("/dev/nvidia-caps/") }
+    }
+}
