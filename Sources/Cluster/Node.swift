@@ -18,8 +18,8 @@ package import Model
 ///     container ─exited─▶ supervisor ─▶ store (outputs), table (row), trees (copy), lock (close)
 ///     lock ─closed─▶ table (outcome)
 package struct Node: Sendable {
-    /// What its operator set.
-    package let configuration: NodeConfiguration
+    /// What its operator set, with the devices that it has now.
+    package internal(set) var configuration: NodeConfiguration
 
     // The replicated protocols.
     var membership: Membership
@@ -179,6 +179,7 @@ package struct Node: Sendable {
             queries.use.measured(uses, at: now)
             guard !configuration.mutation.isOn(.ignoresMeasuredUse) else { break }
             scheduler.overuseMeasured(supervisor.overuse(in: uses))
+        case .devicesChanged(let offer): devicesChanged(offer, at: now, emit: emit)
         case .deadlineReached:
             deadlineReached(at: now, emit: emit)
         }

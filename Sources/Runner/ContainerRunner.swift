@@ -37,6 +37,8 @@ package final class ContainerRunner: @unchecked Sendable {
     let lock = NSLock()
     /// Held while devices are checked and claimed; taken before `lock`.
     let deviceLock = NSLock()
+    /// What has replaced the configuration's devices since the start; guarded by `lock`.
+    var newerInventory: DeviceInventory?
     var watcher: ContainerWatcher?
     var resourceWatch: ResourceWatch?
 
@@ -166,7 +168,9 @@ package final class ContainerRunner: @unchecked Sendable {
     package var limitsResources: Bool { cgroups.isUsable }
 
     /// The countable resources of this node, and their devices.
-    package var inventory: DeviceInventory { configuration.devices }
+    package var inventory: DeviceInventory {
+        lock.withLock { newerInventory } ?? configuration.devices
+    }
 
     /// Whose node it is, when it is not root's.
     package var rootlessUser: RootlessUser? { configuration.rootlessUser }

@@ -20,7 +20,7 @@ import Testing
             try await install(in: prefix)
             let unit = try String(
                 contentsOfFile: "\(prefix)/lib/systemd/system/magpie.service", encoding: .utf8)
-            #expect(unit.contains("\nExecStart=\"\(prefix)/bin/daemon\" start "))
+            #expect(unit.contains("\nExecStart=\"\(prefix)/bin/daemon\" start\n"))
 
             // The entrance replaces the built daemon, its first argument, with the installed one.
             let node = TestNode(

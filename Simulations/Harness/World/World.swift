@@ -329,6 +329,7 @@ package final class World {
                     isDiskFull: machine.disk.isFull)))
         checkAdvertisedDisk(of: machine)
         if !isStudy { measureContainers(of: machine) }
+        changeDevices(of: machine)
         pollUse(of: machine)
         queue.insert(
             .report(machine.index, life: life), at: now + scenario.reportInterval.nanoseconds)

@@ -109,6 +109,12 @@ struct ContainerSupervisor: Sendable {
     /// Ends the waits for an image that can't be fetched; returns the containers that waited.
     mutating func imageFailed(_ image: ImageDigest) -> [ContainerID] { waits.failed(.image(image)) }
 
+    /// Takes a new offer; ends the waits of containers whose devices it may void, and returns them.
+    mutating func devicesChanged(_ offer: DeviceOffer) -> [ContainerID] {
+        devices.replace(with: offer)
+        return claims { !$0.spec.resources.counts.isEmpty }.filter { waits.remove($0) }
+    }
+
     /// Releases the claims whose inputs can't be fetched, and fails tasks that have waited too long.
     mutating func inputsFailed(
         _ tree: BlobDigest, cause: String, _ context: ExecutionContext, _ table: TableReplica,

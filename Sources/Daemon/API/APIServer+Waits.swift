@@ -1,6 +1,7 @@
 import Cluster
 import ControlAPI
 import Hummingbird
+import HummingbirdCore
 import Model
 
 /// The routes that say why work waits.
@@ -8,9 +9,11 @@ extension APIServer {
     /// A task's place in the queue takes a scan of the table, so this reads a copy of the node.
     func why(_ request: Request, _ fragment: String) async throws -> Response {
         let subject = try await subject(fragment)
+        // A stale answer is shared among callers.
+        let caller = request.uri.queryParameters.has("stale") ? nil : self.caller
         return try await scanningCopyOfNode(for: request) { node, now in
             let task = subject.waiter(in: node)
-            let waiting = WaitReport(node, at: now).wait(of: task).map(WaitView.init)
+            let waiting = WaitView(of: task, in: node, at: now, for: caller)
             return node.why(task, at: now).map {
                 WhyView(node: $0.name, reason: $0.reason, ahead: $0.ahead, waiting: waiting)
             }
@@ -21,9 +24,8 @@ extension APIServer {
     func addingWait(to view: TaskView, of subject: TaskSubject) async throws -> TaskView {
         guard !view.isTerminal || view.unconfirmed else { return view }
         var view = view
-        view.waiting = try await driver.read { node in
-            WaitReport(node, at: NodeDriver.now).wait(of: subject.waiter(in: node))
-                .map(WaitView.init)
+        view.waiting = try await driver.read { [caller] node in
+            WaitView(of: subject.waiter(in: node), in: node, at: NodeDriver.now, for: caller)
         }
         return view
     }

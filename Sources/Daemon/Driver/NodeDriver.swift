@@ -92,8 +92,9 @@ final class NodeDriver: @unchecked Sendable {
             blobTask = Task { [self] in await blobs.run(report: report) }
         }.get()
         if let runner {
-            // A failure is reported by the first task that needs it.
-            DispatchQueue.global().async { _ = try? runner.prepareHostRoot() }
+            DispatchQueue.global().async { [logger] in
+                if let notice = runner.describeHostRoot() { logger.info("\(notice)") }
+            }
             let events = runner.events
             Task { [self] in
                 for await (id, event) in events {
@@ -212,7 +213,7 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     /// Queues an event for the node, from any thread; never within the handling of another one.
-    @Sendable private func report(_ event: NodeEvent) {
+    @Sendable func report(_ event: NodeEvent) {
         loop.execute { [self] in handle(event) }
     }
 

@@ -29,7 +29,7 @@ extension ContainerRunner {
             try bundles.checkSettings(plan)
             try bundles.checkAccount(of: plan, isRootOnHost: wanted.rootfs.directoryPath != nil)
             if plan.work == nil { try bundles.checkProgram(plan) }
-            notes += try bundles.checkDevices(plan)
+            notes += try bundles.notes(on: plan)
             try recordDevices(of: plan, paths)
         } catch let unavailable as DevicesUnavailable {
             return end(id, .declined(unavailable.reason))

@@ -40,7 +40,7 @@ struct Drain: Sendable {
     /// How many attempts the drain waits for; a restart then costs one election.
     private static let transfersMax = 5
 
-    private let metadata: NodeMetadata
+    private var metadata: NodeMetadata
     private let mutation: NodeMutation?
     /// How long gossip needs to take the news that the node is drained to other members.
     ///
@@ -83,6 +83,12 @@ struct Drain: Sendable {
         guard !askers.isEmpty else { return actions }
         let report = report(context)
         return actions + askers.map { $0.answer(report) }
+    }
+
+    /// Tells the other members of new metadata, together with the drain.
+    mutating func advertise(_ newer: NodeMetadata) -> [Action] {
+        metadata = newer
+        return [.gossip(.updateMetadata(newer.advertising(store.saved)))]
     }
 
     /// Stops the handover, which starts over if the drain goes on.
