@@ -10,7 +10,8 @@ extension Node {
         configuration.devices = offer.devices
         scheduler.reconfigure(configuration)
         arrays.reconfigure(configuration, table)
-        perform(lifecycle.drain.advertise(configuration.metadata), at: now, emit: emit)
+        let actions = lifecycle.drain.advertise(configuration.metadata, in: membership)
+        perform(actions, at: now, emit: emit)
         for id in supervisor.devicesChanged(offer) {
             container(id, .declined("the node's devices have changed"), at: now, emit: emit)
         }

@@ -86,9 +86,12 @@ struct Drain: Sendable {
     }
 
     /// Tells the other members of new metadata, together with the drain.
-    mutating func advertise(_ newer: NodeMetadata) -> [Action] {
+    mutating func advertise(_ newer: NodeMetadata, in membership: Membership) -> [Action] {
         metadata = newer
-        return [.gossip(.updateMetadata(newer.advertising(store.saved)))]
+        var advertised = newer.advertising(store.saved)
+        let former = membership.member(membership.id)?.metadata
+        advertised.report?.troubles = former?.report?.troubles ?? 0
+        return [.gossip(.updateMetadata(advertised))]
     }
 
     /// Stops the handover, which starts over if the drain goes on.
@@ -102,10 +105,7 @@ struct Drain: Sendable {
     /// Acts on the drain that is on disk: one that is new, changed or gone.
     private mutating func follow(_ context: Context) -> [Action] {
         current = store.saved
-        var advertised = metadata.advertising(current)
-        let former = context.membership.member(context.membership.id)?.metadata
-        advertised.report?.troubles = former?.report?.troubles ?? 0
-        var actions: [Action] = [.gossip(.updateMetadata(advertised))]
+        var actions = advertise(metadata, in: context.membership)
         hasMoved = false
         deadline = current?.deadline.map {
             context.now + min(max($0 - context.wall, .zero), DrainCommand.deadlineMax)
