@@ -51,8 +51,9 @@ struct TestUser: Sendable {
     private static func closed(to path: URL) -> String? {
         var path = path
         while path.path != "/" {
-            var status = stat()
-            if stat(path.path, &status) != 0 || status.st_mode & 0o001 == 0 { return path.path }
+            let real = path.resolvingSymlinksInPath().path
+            let mode = try? FileManager.default.attributesOfItem(atPath: real)[.posixPermissions]
+            if (mode as? Int ?? 0) & 0o001 == 0 { return path.path }
             path.deleteLastPathComponent()
         }
         return nil
