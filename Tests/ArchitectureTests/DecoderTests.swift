@@ -67,6 +67,7 @@ import Testing
         "Client/Login": "",
         "Client/StoredCredentials": "",
         "Client/UnknownOption": "",
+        "FileTrees/DownloadLedger": "",
         "Cluster/ImageMessage": "Cluster.ImageMessage",
         "Cluster/AttemptRow": "AttemptRow.self",
         "Cluster/ResultPage": "ResultPage.self",

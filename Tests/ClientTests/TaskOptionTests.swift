@@ -65,7 +65,7 @@ import Testing
         let specs = try OptionSample.all.map(spec)
         let views = specs.map { SpecView($0) }
         let (plainSpec, plainView) = (TaskSpec(command: []), SpecView(command: []))
-        let setByNodes = ["account", "scheduleRole", "submitter", "unknownFields"]
+        let setByNodes = ["account", "retried", "scheduleRole", "submitter", "unknownFields"]
         #expect(unset(in: specs, plainSpec) == setByNodes)
         #expect(unset(in: specs.map(\.options), plainSpec.options) == [])
         #expect(unset(in: views, plainView) == [])

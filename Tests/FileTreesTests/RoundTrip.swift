@@ -49,6 +49,8 @@ final class RoundTrip {
 
     /// Merges the task's changes, as a new client process would.
     func fetch(_ adjust: (inout MergeOptions) throws -> Void = { _ in }) throws {
+        // A file that is downloaded in the clock tick in which it was written is not recorded.
+        scratch.settle()
         let outputs = try store.pack(scratch["node/work"]) {
             $0.selection = .changed(baseline: scratch["baseline"])
         }
