@@ -174,7 +174,8 @@ import Testing
                 "1-\(String(repeating: "0", count: 32))-\(ContainerID(task: try #require(TaskID(task)), token: FencingToken(generation: 1, index: 1)))"
             let ids = [
                 "tasks": [task, String(task.suffix(10)), array, "\(array)_1"], "calls": [session],
-                "schedules": ["yearly"],
+                // A short prefix could be that of a caller's own token.
+                "schedules": ["yearly"], "api-tokens": ["ffffffffffff"],
                 "blobs": ["\(files.data)?tree=\(files.tree)"], "trees": ["\(files.tree)"],
             ]
             for (admitted, route) in Self.table.flatMap({ row in
