@@ -46,9 +46,9 @@ struct OrdinaryProgramTests {
             try await eventually("the named task runs") {
                 try await cluster.tasks(seenBy: node).first?.state == "running"
             }
-            let hog = try await node.client("run", "perl", "-e", "vec($x, 350 << 20, 8) = 1")
+            let hog = try await node.client("run", "perl", "-e", "vec($x, 900 << 20, 8) = 1")
             #expect(hog.code == 137 && hog.errors.contains("without --memory"), "\(hog.errors)")
-            let fits = try await node.client("run", "perl", "-e", "vec($x, 250 << 20, 8) = 1")
+            let fits = try await node.client("run", "perl", "-e", "vec($x, 340 << 20, 8) = 1")
             #expect(fits.code == 0, "\(fits.errors)")
             let tasks = try await cluster.tasks(seenBy: node)
             #expect(tasks.first { named.output.hasPrefix($0.id) }?.state == "running")
