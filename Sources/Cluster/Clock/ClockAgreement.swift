@@ -58,7 +58,7 @@ struct ClockAgreement: Sendable {
         stepSoon(at: now)
     }
 
-    /// Polls the peers anew, until enough have answered for `reached(since:own:at:)`.
+    /// Polls the peers again, until enough have answered for `reached(since:own:at:)`.
     mutating func refresh(at now: Instant) {
         (refreshed, lastPoll, retryWait) = (now, nil, Self.retryMin)
         stepSoon(at: now)

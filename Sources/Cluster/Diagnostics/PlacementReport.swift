@@ -268,7 +268,7 @@ struct PlacementReport {
     private func obstacles(on member: NodeStatus) -> [Ineligibility] {
         let reasons = lasting(on: member)
         guard reasons != [.noTasks] else { return reasons }
-        // Whoever lacks a lease itself can't tell one node's trouble from that of the whole lock.
+        // A node without a lease can't tell one node's trouble from that of the whole lock.
         let passing = (troubles(of: member) ?? []).filter {
             $0.stopsWork && !$0.isShortage && (isLeaseHeld || !$0.concernsLock)
         }

@@ -4,7 +4,7 @@ import Model
 /// Turns clients' requests about schedules into submissions and changes of the table.
 ///
 /// Adding and resuming record the present time. A late one would suppress future runs, and an early one
-/// would start past runs. So they wait here until the clocks have been read anew, and agree.
+/// would start past runs. So they wait here until the clocks have been read again, and agree.
 struct ScheduleRequests: Sendable {
     /// What a request comes to.
     enum Plan {

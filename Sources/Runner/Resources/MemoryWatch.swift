@@ -5,7 +5,7 @@ import Synchronization
 
 /// Picks the task that must end when the memory of tasks without `--memory` runs out.
 ///
-/// The kernel would pick the largest process, whoever's it is, and would overlook files in a tmpfs.
+/// The kernel would pick the largest process, of any task, and would overlook files in a tmpfs.
 /// Its limit still holds, a little higher, for when the daemon is down or too slow.
 final class MemoryWatch: Sendable {
     /// Who must end.
