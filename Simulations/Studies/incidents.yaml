@@ -1,8 +1,7 @@
 title: What if nodes are lost, or cut off?
 question: >
   At 240 s, a third of the nodes fails or is partitioned from the lock's majority for one minute. Leases
-  last 20 s (the first node's longer initial leases have expired by then). How long do tasks wait, and
-  how soon is the load balanced again?
+  last 20 s. How long do tasks wait, and how soon is the load balanced again?
 parameters: {nodes: 15, tasks: 1800, load: 0.6}
 sweeps:
   incidents: ["", "loss(at=240s,share=0.34,for=60s)", "partition(at=240s,share=0.34,for=60s)"]

@@ -8,7 +8,7 @@ struct ScheduleCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "schedule", abstract: "Run commands at the times of a cron expression.",
         discussion: """
-            A schedule belongs to the cluster, and goes on when the node that took it is lost. \
+            A schedule belongs to the cluster, and goes on when the node that added it is lost. \
             Each run is a task with the schedule's name.
             """,
         subcommands: [
