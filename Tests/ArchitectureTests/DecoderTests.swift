@@ -77,7 +77,7 @@ import Testing
         "Cluster/UnknownFields": "Cluster.UnknownFields",
         "Cluster/PeerMessage": "Cluster.PeerMessage",
         "ControlAPI/StreamLines": "ControlAPI.FrameLines",
-        "Daemon/APIServer": "SubmitRequest.self",
+        "Daemon/APIContext": "SubmitRequest.self",
         "Daemon/APICertificate": "",
         "Daemon/APITokenService": "",
         "Daemon/LocalAPI": "TokenView.self",

@@ -31,7 +31,7 @@ struct APIAccessTests {
         async throws
     {
         try await TestAPI.run(isSecure: true) { api in
-            for route in APIServer.routes {
+            for route in APIRoute.all {
                 let answer = try await APIAccessTests.ask(api, route, token: nil)
                 guard route.rule.roles != nil else {
                     #expect(answer.status == 200, "\(route.path)")

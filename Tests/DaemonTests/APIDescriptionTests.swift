@@ -24,7 +24,7 @@ import Testing
         let described = paths.flatMap { path, operations in
             operations.keys.map { "\($0.uppercased()) \(path)" }
         }
-        let real = APIServer.routes.map { "\($0.method.rawValue) \($0.path)" }
+        let real = APIRoute.all.map { "\($0.method.rawValue) \($0.path)" }
         #expect(Set(described) == Set(real))
         #expect(Set(real).count == real.count)
     }

@@ -249,7 +249,7 @@ import Testing
             let feed = ChangeFeed(loop: loop)
             let reader = try await loop.submit { try EventReader(feed, on: loop, after: nil) }.get()
             var states: [String] = []
-            try await APIServer.follow(id, reader, api.driver, isResumed: false) { event in
+            try await EventController.follow(id, reader, api.driver, isResumed: false) { event in
                 guard case .task(let task) = event.content else { return }
                 states.append(task.state.rawValue)
                 guard states.count == 1 else { return }
@@ -270,7 +270,7 @@ import Testing
             _ = try await api.submit(text)
             let (looks, look) = AsyncStream<Void>.makeStream()
             let waiting = Task {
-                try await api.driver.task(id, waitAtMost: APIServer.waitMax) { _ in
+                try await api.driver.task(id, waitAtMost: TaskController.waitMax) { _ in
                     look.yield()
                     return false
                 }

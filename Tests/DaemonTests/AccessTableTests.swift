@@ -164,7 +164,7 @@ import Testing
 
     @Test func `every route admits the callers in its row, and refuses the others`() async throws {
         let listed = Self.table.flatMap(\.routes).sorted()
-        #expect(listed == APIServer.routes.map { "\($0.method) \($0.path)" }.sorted())
+        #expect(listed == APIRoute.all.map { "\($0.method) \($0.path)" }.sorted())
         try await TestAPI.run(isSecure: true) { api in
             let team = try Team(api)
             let files = try await team.upload("alice", "secret")

@@ -64,8 +64,8 @@ import Testing
             let (admin, reader) = (try Holder("ada", .admin, api), try Holder("rex", .read, api))
             var unlogged: Set<String> = []
             // The node must stay until the end.
-            let routes = APIServer.routes.filter { $0.path != APIPaths.leave }
-            for route in routes + APIServer.routes.filter({ $0.path == APIPaths.leave }) {
+            let routes = APIRoute.all.filter { $0.path != APIPaths.leave }
+            for route in routes + APIRoute.all.filter({ $0.path == APIPaths.leave }) {
                 let method = HTTPMethod(rawValue: route.method.rawValue)
                 let path = route.path.replacing("{id}", with: "abcd")
                 if route.rule.roles?.contains(.read) == false {

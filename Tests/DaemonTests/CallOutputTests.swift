@@ -20,7 +20,7 @@ struct CallOutputTests {
         var question = questions.makeAsyncIterator()
         var lines = FrameLines<ExecSessionFrame>()
         var frames: [ExecSessionFrame] = []
-        try await APIServer.passOutput(presenceInterval: .zero) { command in
+        try await ExecController.passOutput(presenceInterval: .zero) { command in
             asked.yield(command)
             guard case .read(let place, _) = command,
                 let (runs, next) = program.withLock({ $0.read(from: place) })

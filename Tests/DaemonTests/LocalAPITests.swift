@@ -33,7 +33,7 @@ import Testing
                 let socket = DataDirectory.socket(in: local.dataDirectory)
                 let (opened, signal) = AsyncStream<Void>.makeStream()
                 async let _ = server.run(
-                    on: .unixDomainSocket(path: socket),
+                    on: .unixDomainSocket(path: socket), as: .socket,
                     logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
                 ) { _ in signal.finish() }
                 for await _ in opened {}

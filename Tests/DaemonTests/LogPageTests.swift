@@ -15,12 +15,12 @@ import Testing
         let place = LogCursor(segment: 0, offset: 9)
         let entry = LogEntry(
             stream: .stdout, time: WallTime(milliseconds: 0), bytes: Array("a\n".utf8))
-        let first = APIServer.Look(
+        let first = LogLook(
             chunk: LogChunk(entries: [entry], next: place, isEnd: false),
             cursor: AttemptCursor(attempt: nil, place: place), hasGap: false)
         var text = ""
         let query = try LogQuery(URI(path).queryParameters)
-        try await APIServer.show(first, query, isFramed: false) { _, _, _ in
+        try await LogController.show(first, query, isFramed: false) { _, _, _ in
             throw Gone()
         } write: {
             text += String(buffer: $0)
@@ -36,7 +36,7 @@ import Testing
         let place = LogCursor(segment: 3, offset: 0)
         var page = LogPage(query: try LogQuery(URI("/logs").queryParameters), isFramed: true)
         for hasGap in [true, false] {
-            let look = APIServer.Look(
+            let look = LogLook(
                 chunk: LogChunk(entries: [], next: place, isEnd: false),
                 cursor: AttemptCursor(attempt: nil, place: place), hasGap: hasGap)
             let text = String(buffer: try page.buffer(of: look))
@@ -49,7 +49,7 @@ import Testing
         let place = LogCursor(segment: 3, offset: 0)
         var page = LogPage(query: try LogQuery(URI("/logs").queryParameters), isFramed: true)
         for isCertain in [true, false] {
-            let look = APIServer.Look(
+            let look = LogLook(
                 chunk: LogChunk(entries: [], next: place, isEnd: false),
                 cursor: AttemptCursor(attempt: nil, place: place), hasGap: true,
                 isGapCertain: isCertain)
@@ -65,7 +65,7 @@ import Testing
         let place = LogCursor(segment: 0, offset: 9)
         var page = LogPage(query: try LogQuery(URI(path).queryParameters), isFramed: true)
         for isEnd in [false, true] {
-            let look = APIServer.Look(
+            let look = LogLook(
                 chunk: LogChunk(entries: [], next: place, isEnd: isEnd),
                 cursor: AttemptCursor(attempt: nil, place: place), hasGap: false)
             let text = String(buffer: try page.buffer(of: look))
@@ -82,7 +82,7 @@ import Testing
             stream: .stdout, time: WallTime(milliseconds: 0), bytes: Array(last.utf8))
         for (index, isNew) in [(7, false), (9, true), (9, false)] as [(UInt64, Bool)] {
             let token = FencingToken(generation: 1, index: index)
-            let look = APIServer.Look(
+            let look = LogLook(
                 chunk: LogChunk(
                     entries: last.isEmpty ? [] : [entry], next: .beginning, isEnd: false),
                 cursor: AttemptCursor(attempt: token, place: .beginning), hasGap: false)
@@ -102,7 +102,7 @@ import Testing
             self.count = count
         }
 
-        func look(_ start: LogStart) throws -> APIServer.Look {
+        func look(_ start: LogStart) throws -> LogLook {
             looks += 1
             guard looks < 100 else { throw Gone() }
             let begin =
@@ -117,7 +117,7 @@ import Testing
                     bytes: Array("\(number)\n".utf8), endOffset: UInt64(number + 1))
             }
             let next = LogCursor(segment: 0, offset: UInt64(begin + entries.count))
-            return APIServer.Look(
+            return LogLook(
                 chunk: LogChunk(
                     entries: entries, begin: LogCursor(segment: 0, offset: UInt64(begin)),
                     next: next, isEnd: false),
@@ -134,7 +134,8 @@ import Testing
         let log = GrowingLog(count: 10)
         let query = try LogQuery(URI(path).queryParameters)
         var text = ""
-        try await APIServer.show(try log.look(query.start), query, isFramed: false) { _, start, _ in
+        try await LogController.show(try log.look(query.start), query, isFramed: false) {
+            _, start, _ in
             try log.look(start)
         } write: {
             text += String(buffer: $0)
@@ -155,13 +156,13 @@ import Testing
 
     @Test func `who follows hears something of the node though nothing happens`() async throws {
         let place = LogCursor(segment: 0, offset: 9)
-        let silent = APIServer.Look(
+        let silent = LogLook(
             chunk: LogChunk(entries: [], next: place, isEnd: false),
             cursor: AttemptCursor(attempt: nil, place: place), hasGap: false)
         var waits: [Duration] = []
         var text = ""
         let query = try LogQuery(URI("/logs?follow=true").queryParameters)
-        try await APIServer.show(silent, query, isFramed: true) { _, _, wait in
+        try await LogController.show(silent, query, isFramed: true) { _, _, wait in
             waits.append(wait)
             guard waits.count < 3 else { throw Gone() }
             return silent

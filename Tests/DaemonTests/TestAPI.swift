@@ -80,11 +80,11 @@ struct TestAPI: Sendable {
             // A closed port: no test may reach for a public registry.
             guard let registry = RegistryHost("127.0.0.1:1") else { throw CancellationError() }
             let server = APIServer(
-                driver: driver, tokens: tokens, defaultRegistry: registry, listener: listener,
+                driver: driver, tokens: tokens, defaultRegistry: registry,
                 blobBodies: blobBodies)
             group.addTask {
                 try await server.run(
-                    on: .hostname("127.0.0.1", port: 0), logger: logger
+                    on: .hostname("127.0.0.1", port: 0), as: listener, logger: logger
                 ) { port in
                     if let port { opened.yield(port) }
                 }

@@ -10,8 +10,8 @@ struct APIMiddleware: RouterMiddleware {
     let listener: APIListener
 
     func handle(
-        _ request: Request, context: APIContext,
-        next: (Request, APIContext) async throws -> Response
+        _ request: Request, context: RoutingContext,
+        next: (Request, RoutingContext) async throws -> Response
     ) async throws -> Response {
         var response = try await respond(to: request, context: context, next: next)
         BrowserGuard.protect(&response)
@@ -19,8 +19,8 @@ struct APIMiddleware: RouterMiddleware {
     }
 
     private func respond(
-        to request: Request, context: APIContext,
-        next: (Request, APIContext) async throws -> Response
+        to request: Request, context: RoutingContext,
+        next: (Request, RoutingContext) async throws -> Response
     ) async throws -> Response {
         do {
             guard BrowserGuard.admits(request.head, on: listener) else {
@@ -52,7 +52,7 @@ struct APIMiddleware: RouterMiddleware {
         switch error.status {
         case .notFound:
             let path = request.uri.path
-            let routes = (APIServer.routes + DashboardFile.routes).filter { $0.matches(path) }
+            let routes = (APIRoute.all + DashboardFile.routes).filter { $0.matches(path) }
             let exact = routes.filter { $0.path == path }
             let allowed = (exact.isEmpty ? routes : exact).map(\.method.rawValue)
             guard allowed.isEmpty else {
@@ -84,7 +84,7 @@ struct APIMiddleware: RouterMiddleware {
     private func answer(
         _ status: HTTPResponse.Status, _ code: String, _ message: String
     ) throws -> Response {
-        try Response(json: ErrorBody(code: code, message: message), status: status)
+        try .json(ErrorBody(code: code, message: message), status: status)
     }
 
     private static func status(of code: Refusal.Code) -> HTTPResponse.Status {

@@ -1,156 +1,121 @@
-import Cluster
 import ControlAPI
-import HTTPTypes
 import Hummingbird
-import Model
-import NIOCore
 
 /// One operation of the HTTP API.
 struct APIRoute: Sendable {
+    typealias Handler = @Sendable (APIContext) async throws -> Response
+
     let method: HTTPRequest.Method
     /// The path as OpenAPI and the router write it, such as `/v1/tasks/{id}`.
     let path: String
     /// Who may use it.
     let rule: AccessRule
-    /// Answers; the last argument is what stands in the place of `{id}`.
-    let answer: @Sendable (APIServer, Request, String) async throws -> Response
+    /// Picks what answers it.
+    let handler: @Sendable (APIControllers) -> Handler
 
     init(
         _ method: HTTPRequest.Method, _ path: String, _ rule: AccessRule,
-        _ answer: @escaping @Sendable (APIServer, Request, String) async throws -> Response
+        _ handler: @escaping @Sendable (APIControllers) -> Handler
     ) {
         self.method = method
         self.path = path
         self.rule = rule
-        self.answer = answer
+        self.handler = handler
     }
 
     /// Whether a request for `other` means this path.
     func matches(_ other: String) -> Bool {
-        let own = path.split(separator: "/", omittingEmptySubsequences: true)
-        let asked = other.split(separator: "/", omittingEmptySubsequences: true)
+        let own = path.split(separator: "/")
+        let asked = other.split(separator: "/")
         return own.count == asked.count
             && zip(own, asked).allSatisfy { $0.first == "{" || $0 == $1 }
     }
 }
 
-extension APIServer {
+extension APIRoute {
+    private static let task = APIPaths.task("{id}")
+    private static let schedule = APIPaths.schedule("{id}")
+
     /// All that the API offers; `openapi.json` describes the same.
-    static let routes: [APIRoute] =
-        taskRoutes + arrayRoutes + clusterRoutes + imageRoutes + fileRoutes + operatorRoutes
-        + accessRoutes + scheduleRoutes + dashboardRoutes + browsingRoutes
-        + maintenanceRoutes
+    static let all: [APIRoute] = [
+        APIRoute(.get, APIPaths.tasks, .everyRole) { $0.taskList.list },
+        APIRoute(.post, APIPaths.tasks, .create) { $0.submissions.submit },
+        APIRoute(.get, task, .everyRole) { $0.tasks.status },
+        APIRoute(.get, task + "/why", .everyRole) { $0.tasks.why },
+        APIRoute(.get, task + "/stats", .readOwnTask) { $0.tasks.stats },
+        APIRoute(.get, task + "/logs", .readOwnTask) { $0.logs.logs },
+        APIRoute(.get, task + "/events", .everyRole) { $0.events.task },
+        APIRoute(.post, task + "/cancel", .changeOwnTask) { $0.tasks.cancel },
+        APIRoute(.post, APIPaths.bulkCancel, .create) { $0.tasks.cancelMatching },
+        APIRoute(.post, task + "/retry", .changeOwnTask) { $0.submissions.retry },
+        APIRoute(.post, task + "/exec", .changeOwnTask) { $0.exec.exec },
+        APIRoute(.post, task + "/attach", .changeOwnTask) { $0.exec.attach },
+        APIRoute(.post, APIPaths.call("{id}") + "/input", .ownSession) { $0.exec.input },
+        APIRoute(.post, APIPaths.call("{id}") + "/resize", .ownSession) { $0.exec.resize },
+        APIRoute(.post, task + "/signal", .changeOwnTask) { $0.exec.signal },
+        APIRoute(.get, APIPaths.chunks("{id}"), .readOwnTask) { $0.chunks.list },
+        APIRoute(.get, APIPaths.chunkLogs("{id}", chunks: "{numbers}"), .readOwnTask) {
+            $0.chunks.logs
+        },
 
-    private static let taskRoutes = [
-        APIRoute(.get, APIPaths.tasks, .everyRole) { server, request, _ in
-            try await server.list(request)
+        APIRoute(.get, APIPaths.nodes, .everyRole) { $0.nodes.list },
+        APIRoute(.post, APIPaths.nodes + "/{id}/forget", .admin) { $0.nodes.forget },
+        APIRoute(.post, APIPaths.nodes + "/{id}/evict", .admin) { $0.nodes.evict },
+        APIRoute(.get, APIPaths.nodes + "/{id}/drain", .everyRole) { $0.nodes.drainStatus },
+        APIRoute(.post, APIPaths.nodes + "/{id}/drain", .admin) { $0.nodes.drain },
+        APIRoute(.post, APIPaths.nodes + "/{id}/resume", .admin) { $0.nodes.resume },
+        APIRoute(.get, APIPaths.clusterHealth, .everyRole) { $0.cluster.health },
+        APIRoute(.get, APIPaths.tokens, .admin) { $0.cluster.tokens },
+        APIRoute(.post, APIPaths.tokens, .admin) { $0.cluster.issueToken },
+        APIRoute(.post, APIPaths.tokens + "/{id}/revoke", .admin) { $0.cluster.revokeToken },
+        APIRoute(.post, APIPaths.leave, .admin) { $0.cluster.leave },
+        APIRoute(.post, APIPaths.lockRecovery, .admin) { $0.cluster.recoverLock },
+        APIRoute(.post, APIPaths.keyRotation, .admin) { $0.cluster.rotateKey },
+        APIRoute(.get, APIPaths.usage, .everyRole) { $0.cluster.usage },
+        APIRoute(.get, APIPaths.events, .everyRole) { $0.events.cluster },
+
+        APIRoute(.get, APIPaths.images, .everyRole) { $0.images.list },
+        APIRoute(.post, APIPaths.images, .create) { $0.images.importImage },
+        APIRoute(.delete, APIPaths.images, .adminOrUser) { $0.images.removeName },
+        APIRoute(.get, APIPaths.images + "/lookup", .everyRole) { $0.images.lookUp },
+        APIRoute(.post, APIPaths.images + "/pull", .create) { $0.images.pull },
+        APIRoute(.post, APIPaths.images + "/prune", .admin) { $0.images.prune },
+
+        APIRoute(.post, APIPaths.missingBlobs, .create) { $0.files.missingBlobs },
+        APIRoute(.put, APIPaths.blobs + "/{id}", .create) { $0.files.putBlob },
+        APIRoute(.get, APIPaths.blobs + "/{id}", .everyRole) { $0.files.getBlob },
+        APIRoute(.post, APIPaths.trees, .create) { $0.files.commitTree },
+        APIRoute(.post, APIPaths.trees + "/{id}/copies", .create) { $0.files.copyTree },
+        APIRoute(.post, task + "/snapshot", .changeOwnTask) { $0.files.snapshot },
+        APIRoute(.get, APIPaths.trees + "/{id}/entries", .everyRole) { $0.files.folder },
+        APIRoute(.get, APIPaths.trees + "/{id}/file", .everyRole) { $0.files.file },
+
+        APIRoute(.get, APIPaths.metrics, .read) { $0.monitoring.metrics },
+        APIRoute(.get, APIPaths.health, .anyone) { $0.monitoring.liveness },
+        APIRoute(.get, APIPaths.readiness, .anyone) { $0.monitoring.readiness },
+        APIRoute(.get, APIPaths.description, .anyone) { _ in
+            { _ in Response(ByteBuffer(bytes: APIDescription.openAPI)) }
         },
-        APIRoute(.post, APIPaths.tasks, .create) { server, request, _ in
-            try await server.submit(request)
-        },
-        APIRoute(.get, APIPaths.task("{id}"), .everyRole) { try await $0.status($1, $2) },
-        APIRoute(.get, APIPaths.task("{id}") + "/why", .everyRole) { try await $0.why($1, $2) },
-        APIRoute(.get, APIPaths.task("{id}") + "/stats", .readOwnTask) { server, _, id in
-            try await server.stats(id)
-        },
-        APIRoute(.get, APIPaths.task("{id}") + "/logs", .readOwnTask) { try await $0.logs($1, $2) },
-        APIRoute(.get, APIPaths.task("{id}") + "/events", .everyRole) {
-            try await $0.events($1, of: $2)
-        },
-        APIRoute(.post, APIPaths.task("{id}") + "/cancel", .changeOwnTask) { server, _, id in
-            try await server.cancel(id)
-        },
-        APIRoute(.post, APIPaths.bulkCancel, .create) { server, request, _ in
-            try await server.cancelMatching(request)
-        },
-        APIRoute(.post, APIPaths.task("{id}") + "/retry", .changeOwnTask) {
-            try await $0.retry($1, $2)
-        },
-        APIRoute(.post, APIPaths.task("{id}") + "/exec", .changeOwnTask) {
-            try await $0.exec($1, $2)
-        },
-        APIRoute(.post, APIPaths.task("{id}") + "/attach", .changeOwnTask) {
-            try await $0.attach($1, $2)
-        },
-        APIRoute(.post, APIPaths.call("{id}") + "/input", .ownSession) {
-            try await $0.input($1, $2)
-        },
-        APIRoute(.post, APIPaths.call("{id}") + "/resize", .ownSession) {
-            try await $0.resize($1, $2)
-        },
-        APIRoute(.post, APIPaths.task("{id}") + "/signal", .changeOwnTask) { server, request, id in
-            let task = try await server.container(id, for: .signal)
-            let body: SignalRequest = try await server.decode(request)
-            return try await server.accepted(.signal(task, body.signal))
-        },
+        APIRoute(.get, APIPaths.access, .everyRole) { _ in { try .json(AccessView($0.caller)) } },
+        APIRoute(.get, APIPaths.apiTokens, .admin) { $0.apiTokens.list },
+        APIRoute(.post, APIPaths.apiTokens, .admin) { $0.apiTokens.create },
+        APIRoute(.post, APIPaths.apiTokens + "/{id}/revoke", .admin) { $0.apiTokens.revoke },
+
+        APIRoute(.get, APIPaths.cron, .everyRole) { $0.schedules.preview },
+        APIRoute(.get, APIPaths.schedules, .everyRole) { $0.schedules.list },
+        APIRoute(.post, APIPaths.schedules, .create) { $0.schedules.add },
+        APIRoute(.get, schedule, .everyRole) { $0.schedules.show },
+        APIRoute(.delete, schedule, .changeOwnSchedule) { $0.schedules.remove },
+        APIRoute(.post, schedule + "/pause", .changeOwnSchedule) { $0.schedules.pause },
+        APIRoute(.post, schedule + "/resume", .changeOwnSchedule) { $0.schedules.resume },
+        APIRoute(.get, schedule + "/runs", .everyRole) { $0.schedules.runs },
+        APIRoute(.post, schedule + "/runs", .changeOwnSchedule) { $0.schedules.runNow },
+
+        DashboardFile.route(APIPaths.dashboard, to: "index.html"),
+        APIRoute(.get, APIPaths.overview, .everyRole) { $0.dashboard.overview },
+        APIRoute(.get, APIPaths.history, .everyRole) { $0.dashboard.history },
+        APIRoute(.get, APIPaths.timeline, .everyRole) { $0.dashboard.timeline },
+        APIRoute(.get, APIPaths.shares, .everyRole) { $0.dashboard.shares },
+        APIRoute(.get, APIPaths.members("{id}"), .everyRole) { $0.dashboard.members },
     ]
-
-    private static let clusterRoutes = [
-        APIRoute(.get, APIPaths.nodes, .everyRole) { server, _, _ in
-            let nodes = try await server.driver.read { $0.nodes(at: NodeDriver.now) }
-            return try server.json(nodes.map(NodeView.init))
-        },
-        APIRoute(.post, APIPaths.nodes + "/{id}/forget", .admin) { server, _, id in
-            try await server.accepted(.forget(try await server.node(id).id))
-        },
-        APIRoute(.post, APIPaths.nodes + "/{id}/evict", .admin) { try await $0.evict($1, $2) },
-        APIRoute(.get, APIPaths.tokens, .admin) { server, _, _ in
-            let tokens = try await server.driver.read { $0.tokens(at: NodeDriver.now) }
-            return try server.json(tokens.map(TokenStatusView.init))
-        },
-        APIRoute(.post, APIPaths.tokens, .admin) { server, request, _ in
-            try await server.issueToken(try await server.decode(request))
-        },
-        APIRoute(.post, APIPaths.tokens + "/{id}/revoke", .admin) { server, _, id in
-            try await server.accepted(.revokeToken(id))
-        },
-        APIRoute(.post, APIPaths.leave, .admin) { server, _, _ in try await server.accepted(.leave)
-        },
-        APIRoute(.post, APIPaths.lockRecovery, .admin) { server, _, _ in
-            try await server.recoverLock()
-        },
-        APIRoute(.post, APIPaths.keyRotation, .admin) { server, _, _ in
-            try await server.accepted(.rotateKey(try await server.driver.nextKey()))
-        },
-        APIRoute(.get, APIPaths.usage, .everyRole) { server, request, _ in
-            try await server.usage(request)
-        },
-        APIRoute(.get, APIPaths.events, .everyRole) { server, request, _ in
-            try await server.events(request)
-        },
-    ]
-
-    private static let operatorRoutes = [
-        APIRoute(.get, APIPaths.metrics, .read) { server, _, _ in try await server.metrics() },
-        APIRoute(.get, APIPaths.health, .anyone) { _, _, _ in plain("ok\n") },
-        APIRoute(.get, APIPaths.readiness, .anyone) { server, _, _ in
-            let refusal = try await server.driver.read {
-                ClusterHealth.unreadiness(of: $0, at: NodeDriver.now)
-            }
-            if let refusal { throw refusal }
-            return plain("ready\n")
-        },
-        APIRoute(.get, APIPaths.description, .anyone) { _, _, _ in
-            Response(
-                status: .ok, headers: [.contentType: "application/json"],
-                body: ResponseBody(byteBuffer: ByteBuffer(bytes: APIDescription.openAPI)))
-        },
-    ]
-
-    static func plain(_ text: String, type: String = "text/plain; charset=utf-8") -> Response {
-        Response(
-            status: .ok, headers: [.contentType: type],
-            body: ResponseBody(byteBuffer: ByteBuffer(string: text)))
-    }
-
-    private func issueToken(_ wish: TokenRequest) async throws -> Response {
-        let lifetime = Duration.seconds(min(max(wish.lifetimeSeconds, 0), 1 << 40))
-        let uses = wish.uses.map { UInt32(clamping: $0) }
-        guard
-            case .token(let token, let name) = try await ask(
-                .issueToken(lifetime: lifetime, usesMax: uses))
-        else { throw Refusal(.unavailable, "the node did not create a token; try again") }
-        return try json(TokenView(token: token, name: name))
-    }
-
 }

@@ -1,9 +1,5 @@
 import Cluster
-import ControlAPI
-import Foundation
-import HTTPTypes
 import Hummingbird
-import NIOCore
 
 /// Answers a long request with its progress, one JSON frame a line; a client that leaves cancels it.
 struct ProgressStream<Frame: Encodable & Sendable>: Sendable {
@@ -17,16 +13,9 @@ struct ProgressStream<Frame: Encodable & Sendable>: Sendable {
     /// How many frames wait for a slow reader; the oldest are dropped, so never the last one.
     private static var framesMax: Int { 64 }
 
-    var response: Response {
-        Response(
-            status: .ok, headers: [.contentType: APIPaths.frames],
-            body: ResponseBody { writer in
-                try await write(to: &writer)
-                try await writer.finish(nil)
-            })
-    }
+    var response: Response { Response { try await send($0) } }
 
-    private func write(to writer: inout any ResponseBodyWriter) async throws {
+    private func send(_ write: Response.Write) async throws {
         let (frames, queue) = AsyncStream<(frame: Frame?, isLast: Bool)>.makeStream(
             bufferingPolicy: .bufferingNewest(Self.framesMax))
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -40,12 +29,9 @@ struct ProgressStream<Frame: Encodable & Sendable>: Sendable {
                     queue.yield((await poll(), false))
                 } while (try? await Task.sleep(for: interval)) != nil
             }
-            let encoder = JSONEncoder()
-            encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
             for await (frame, isLast) in frames {
-                var line = ByteBuffer(bytes: try frame.map { try encoder.encode($0) } ?? Data())
-                line.writeString("\n")
-                try await writer.write(line)
+                try await write(
+                    try frame.map { try ByteBuffer(json: $0) } ?? ByteBuffer(string: "\n"))
                 if isLast { break }
             }
         }

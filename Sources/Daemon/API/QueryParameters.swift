@@ -29,6 +29,11 @@ extension Parameters {
         }
     }
 
+    /// Whether a parameter is `true`; an absent one is not.
+    func flag(_ name: String) throws(InvalidInput) -> Bool {
+        try choice(name, "true", or: "false") ?? false
+    }
+
     /// Which of two words a parameter is: `true` for the first.
     func choice(_ name: String, _ first: String, or second: String) throws(InvalidInput) -> Bool? {
         guard let text: String = get(name) else { return nil }

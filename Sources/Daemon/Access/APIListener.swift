@@ -1,5 +1,4 @@
 import ControlAPI
-import HTTPTypes
 import Hummingbird
 import Model
 import NIOCore
@@ -20,7 +19,7 @@ enum APIListener: Sendable {
 
     /// Finds out who sent a request, but not whether it is allowed.
     func caller(
-        of request: Request, _ context: APIContext, _ tokens: APITokenService
+        of request: Request, _ context: RoutingContext, _ tokens: APITokenService
     ) async throws -> Caller {
         switch self {
         case .openLoopback:
@@ -39,8 +38,8 @@ enum APIListener: Sendable {
     }
 }
 
-/// What belongs to one request: where it comes from.
-struct APIContext: RequestContext {
+/// What the router knows of a request: where it comes from.
+struct RoutingContext: RequestContext {
     var coreContext: CoreRequestContextStorage
     /// Without its port; of IPv6 the network; `nil` on the local socket.
     let source: PeerAddress?

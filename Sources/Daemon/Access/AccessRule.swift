@@ -1,6 +1,4 @@
-import Cluster
 import ControlAPI
-import Model
 
 /// Something that a route's `{id}` names, and whose it is.
 struct Owned: Sendable {
@@ -13,7 +11,7 @@ struct Owned: Sendable {
 
 /// Who may use a route; every route has one.
 struct AccessRule: Sendable {
-    typealias OwnerLookup = @Sendable (APIServer, _ id: String) async throws -> Owned
+    typealias OwnerLookup = @Sendable (APIControllers, APIContext) async throws -> Owned
 
     /// The roles that may use the route on anything; `nil` when it needs no token.
     let roles: [APIRole]?
@@ -30,49 +28,34 @@ struct AccessRule: Sendable {
     ///
     /// The handler checks what a user's request refers to.
     static let create = AccessRule(roles: [.user, .submit, .admin])
-    static let submit = AccessRule(roles: [.submit, .admin])
     static let admin = AccessRule(roles: [.admin])
 
     /// The handler keeps a user to its own image names.
     static let adminOrUser = AccessRule(roles: [.user, .admin])
 
-    static let readOwnTask = AccessRule(roles: read.roles) { try await $0.owned(task: $1) }
-    static let changeOwnTask = submit { try await $0.owned(task: $1) }
-
+    static let readOwnTask = AccessRule(roles: read.roles, ownerLookup: changeOwnTask.ownerLookup)
+    static let changeOwnTask = submit { try await $0.finder.owned($1.id, audit: $1.audit) }
+    static let changeOwnSchedule = submit { try await $0.schedules.owned($1.id) }
     /// Input for an exec or attach session; its node checks that it is in the task that `{id}` names.
-    static let ownSession = submit { server, id in
-        let task = try await server.owned(task: "\(try server.call(id).container.task)")
-        return Owned(id: id, description: task.description, owner: task.owner)
-    }
+    static let ownSession = submit { try await $0.exec.owned($1.id) }
 
     /// The roles `submit` and `admin`, and the user who owns what `lookup` finds.
-    static func submit(orOwner lookup: @escaping OwnerLookup) -> AccessRule {
-        AccessRule(roles: submit.roles, ownerLookup: lookup)
+    private static func submit(orOwner lookup: @escaping OwnerLookup) -> AccessRule {
+        AccessRule(roles: [.submit, .admin], ownerLookup: lookup)
     }
 
-    /// Refuses the server's caller unless the rule admits it, and returns the handler's `{id}`.
-    func authorize(_ id: String, on server: APIServer) async throws -> String {
-        let caller = server.caller
-        guard let roles, !roles.contains(caller.role) else { return id }
+    /// Refuses a request unless the rule admits its caller, and returns it with the handler's `{id}`.
+    func authorize(_ context: APIContext, _ controllers: APIControllers) async throws -> APIContext
+    {
+        let caller = context.caller
+        guard let roles, !roles.contains(caller.role) else { return context }
         guard caller.isRestricted, let ownerLookup else {
             throw AccessDenied.wrongRole(caller, needs: roles)
         }
-        let owned = try await ownerLookup(server, id)
+        let owned = try await ownerLookup(controllers, context)
         guard caller.owns(owned.owner) else { throw AccessDenied.notOwner(caller, of: owned) }
-        return owned.id
-    }
-}
-
-extension APIServer {
-    /// The owner of the task, array or member that `fragment` abbreviates.
-    func owned(task fragment: String) async throws -> Owned {
-        let member = MemberID(fragment)
-        let id = try await resolve(member?.array ?? fragment)
-        guard let spec = try await driver.read({ $0.spec(of: id) }) else {
-            throw APIServer.noTask(fragment)
-        }
-        return Owned(
-            id: member.map { MemberID(array: "\(id)", index: $0.index).description } ?? "\(id)",
-            description: "task \(id)", owner: spec.submitter)
+        var context = context
+        context.id = owned.id
+        return context
     }
 }

@@ -17,7 +17,7 @@ extension APIRoute {
     var action: String {
         var words = path.split(separator: "/").filter { $0 != "v1" && $0.first != "{" }
         if method == .post {
-            let isCollection = APIServer.routes.contains { $0.path == path && $0.method == .get }
+            let isCollection = APIRoute.all.contains { $0.path == path && $0.method == .get }
             if isCollection, path.hasSuffix("s") { words.append("create") }
         } else {
             words.append(method.rawValue.lowercased()[...])

@@ -1,6 +1,5 @@
 import Cluster
 import ControlAPI
-import HTTPTypes
 import Hummingbird
 import Model
 import NIOCore
@@ -21,7 +20,6 @@ final class AuditEntry: Sendable {
 
     private let log: AuditLog
     private let route: APIRoute
-    private let action: String
     private let id: String
     private let listener: APIListener
     private let source: SocketAddress?
@@ -32,12 +30,11 @@ final class AuditEntry: Sendable {
 
     /// Starts the entry of a request; `id` is what stands in the place of the route's `{id}`.
     init(
-        in log: AuditLog, _ route: APIRoute, action: String, id: String, via listener: APIListener,
+        in log: AuditLog, _ route: APIRoute, id: String, via listener: APIListener,
         from source: SocketAddress?
     ) {
         self.log = log
         self.route = route
-        self.action = action
         self.id = id
         self.listener = listener
         self.source = source
@@ -82,16 +79,8 @@ final class AuditEntry: Sendable {
         }
     }
 
-    /// Says that the work goes on after the response has begun; `finish` is called again at its end.
+    /// Says that the work goes on after the response has begun; `recording` then logs its end.
     func continues() { facts.withLock { $0.continues = true } }
-
-    /// The abbreviation in the path, if the request is to be logged and failed before it was resolved.
-    func unresolvedTask(after error: any Error) -> String? {
-        guard isLogged(error), facts.withLock({ $0.caller != nil && $0.task == nil }) else {
-            return nil
-        }
-        return taskFragment
-    }
 
     private var taskFragment: String? {
         route.path.hasPrefix(APIPaths.task("{id}")) ? MemberID(id)?.array ?? id : nil
@@ -99,8 +88,29 @@ final class AuditEntry: Sendable {
 
     // MARK: Writing
 
+    /// Does a request's work, and logs its result.
+    ///
+    /// `finder` looks up the task in the path if the work failed before it did that itself.
+    func recording<Value>(
+        resolvingWith finder: TaskFinder? = nil, _ work: () async throws -> Value
+    ) async throws -> Value {
+        do {
+            let value = try await work()
+            finish(nil)
+            return value
+        } catch {
+            if let fragment = taskFragment, isLogged(error),
+                facts.withLock({ $0.caller != nil && $0.task == nil })
+            {
+                _ = try? await finder?.resolve(fragment, audit: self)
+            }
+            finish(error)
+            throw error
+        }
+    }
+
     /// Logs the request, which has succeeded unless there is an error.
-    func finish(_ error: (any Error)?) {
+    private func finish(_ error: (any Error)?) {
         guard isLogged(error) else { return }
         let facts = facts.withLock { facts in
             defer { facts.continues = false }
@@ -111,7 +121,7 @@ final class AuditEntry: Sendable {
         let (result, code) =
             error.map(AuditEntry.result) ?? (facts.continues ? "started" : "ok", nil)
         let fields: [AuditLine.Field] =
-            [("action", action), ("result", result), ("error", code)] + sender(facts.caller)
+            [("action", route.action), ("result", result), ("error", code)] + sender(facts.caller)
             + [("task", facts.task), ("id", facts.task == nil && showsID ? id : nil)]
             + facts.details + [("reason", (error as? AccessDenied)?.message)]
         guard facts.caller != nil else { return log.write(anonymous: fields) }

@@ -1,9 +1,7 @@
 import EmbeddedFiles
 import FileTrees
-import HTTPTypes
 import Hummingbird
 import Model
-import NIOCore
 
 /// One file of the dashboard's page.
 ///
@@ -19,11 +17,7 @@ struct DashboardFile: Sendable {
     }
 
     /// A route for each file; they are not part of the API, so `openapi.json` leaves them out.
-    static let routes = embedded.map { String(cString: $0.name) }.map { name in
-        APIRoute(.get, "/" + name, .anyone) { _, request, _ in
-            try response(for: name, to: request)
-        }
-    }
+    static let routes = embedded.map { String(cString: $0.name) }.map { route("/" + $0, to: $0) }
 
     /// The page may load only its own files, and talk only to its own origin.
     private static let policy =
@@ -48,10 +42,14 @@ struct DashboardFile: Sendable {
         entityTag = "\"\(BlobDigest(hashing: bytes).hex.prefix(32))\""
     }
 
+    static func route(_ path: String, to name: String) -> APIRoute {
+        APIRoute(.get, path, .anyone) { _ in { try response(for: name, to: $0.request) } }
+    }
+
     /// A file, or 304 if the browser has it.
     ///
     /// Browsers ask each time, so an upgrade shows at once.
-    static func response(for name: String, to request: Request) throws -> Response {
+    private static func response(for name: String, to request: Request) throws -> Response {
         guard let file = all[name] else { throw HTTPError(.notFound) }
         var headers: HTTPFields = [
             .eTag: file.entityTag, .cacheControl: "no-cache", .contentSecurityPolicy: policy,

@@ -1,3 +1,4 @@
+import Hummingbird
 import Model
 import Synchronization
 
@@ -37,5 +38,17 @@ final class SharedResults<Key: Hashable & Sendable, Value: Sendable>: Sendable {
             try? await Task.sleep(for: max(lifetimeMin - cost, min(cost * 4, Self.lifetimeMax)))
         }
         results.withLock { $0[key] = nil }
+    }
+}
+
+/// Replies in JSON, by the route and parameters that they answer.
+typealias SharedReplies = SharedResults<[String?], ByteBuffer>
+
+extension SharedReplies {
+    /// Answers with JSON that is computed once for all who ask with this key at about the same time.
+    func response(
+        _ key: String?..., encode: @escaping @Sendable () async throws -> ByteBuffer
+    ) async throws -> Response {
+        Response(try await value(for: key, compute: encode))
     }
 }

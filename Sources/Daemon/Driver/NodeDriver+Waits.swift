@@ -1,8 +1,17 @@
 import Cluster
 import Model
 
-/// Waiting for tasks and chunks.
+/// Waiting for answers, tasks and chunks.
 extension NodeDriver {
+    /// Asks the node, notes question and answer in `audit`, and throws a refusal.
+    @discardableResult
+    func ask(_ question: NodeRequest, audit: AuditEntry?) async throws -> NodeReply {
+        let reply = try await request(question)
+        audit?.note(question, reply)
+        if case .refused(let refusal) = reply { throw refusal }
+        return reply
+    }
+
     /// Waits until a task fulfils a condition, or the time is up; returns the task as it is then.
     ///
     /// - Returns: `nil` when the node knows no such task: who asked may take that for final.
@@ -26,5 +35,13 @@ extension NodeDriver {
             guard let status = node.chunk(id) else { return (nil, []) }
             return (status, condition(status) ? [] : [status.id, id.array])
         }
+    }
+
+    /// A chunk of an array that was found a moment ago.
+    func chunk(_ id: ChunkID) async throws -> TaskStatus {
+        guard let chunk = try await read({ $0.chunk(id) }) else {
+            throw Refusal.removed(id.array)
+        }
+        return chunk
     }
 }

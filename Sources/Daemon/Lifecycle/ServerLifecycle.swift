@@ -90,13 +90,14 @@ struct ServerLifecycle: Sendable {
         _ listeners: ListenerBarrier, _ logger: Logger,
         in group: inout ThrowingTaskGroup<Void, any Error>
     ) {
-        var server = APIServer(
-            driver: driver, tokens: tokens, defaultRegistry: settings.defaultRegistry)
+        var tls: APITokenController.Endpoint?
         if let api = settings.api, let certificate {
             let address = PeerAddress(
                 ip: api.isWildcard ? advertise.ip : api.ip, port: api.port)
-            server.tls = ("\(address)", "\(certificate.fingerprint)")
+            tls = ("\(address)", "\(certificate.fingerprint)")
         }
+        let server = APIServer(
+            driver: driver, tokens: tokens, defaultRegistry: settings.defaultRegistry, tls: tls)
         // Hummingbird logs every broken client connection, which is of no use to an operator.
         var quiet = logger
         quiet.logLevel = .critical
@@ -106,23 +107,24 @@ struct ServerLifecycle: Sendable {
                 (users.path, .userSocket(users), "choose another path with --user-socket"))
         }
         for (path, listener, remedy) in sockets {
-            server.listener = listener
-            group.addTask { [server, quiet] in
+            group.addTask { [quiet] in
                 try await ServerLifecycle.naming("socket \(path)", remedy: remedy) {
-                    try await server.run(on: .unixDomainSocket(path: path), logger: quiet) { _ in
+                    try await server.run(
+                        on: .unixDomainSocket(path: path), as: listener, logger: quiet
+                    ) { _ in
                         listeners.opened(nil)
                     }
                 }
             }
         }
         guard let api = settings.api else { return }
-        server.listener = certificate.map { .tls($0) } ?? .openLoopback
-        group.addTask { [server, quiet] in
+        let listener: APIListener = certificate.map { .tls($0) } ?? .openLoopback
+        group.addTask { [quiet] in
             try await ServerLifecycle.naming(
                 "--api \(api)", remedy: "stop the program that uses it, or choose another port"
             ) {
                 try await server.run(
-                    on: .hostname(api.host, port: Int(api.port)), logger: quiet
+                    on: .hostname(api.host, port: Int(api.port)), as: listener, logger: quiet
                 ) { port in
                     listeners.opened(PeerAddress(ip: api.ip, port: UInt16(port ?? Int(api.port))))
                 }

@@ -1,14 +1,12 @@
 import Cluster
 import ControlAPI
-import Foundation
 import Hummingbird
 import Model
-import NIOCore
 
 /// Sends the output of an array's ended chunks: each member whole, in order of index.
 struct ArrayLog: Sendable {
     private let array: TaskID
-    private let server: APIServer
+    private let driver: NodeDriver
     private let query: LogQuery
     private let isFramed: Bool
     /// The number of the first chunk that is wanted.
@@ -21,10 +19,10 @@ struct ArrayLog: Sendable {
     private static let cursorPrefix = "chunk-"
 
     /// Reads the request's parameters.
-    init(_ array: TaskID, _ request: Request, server: APIServer) throws {
+    init(_ array: TaskID, _ request: Request, driver: NodeDriver) throws {
         let parameters = request.uri.queryParameters
         self.array = array
-        self.server = server
+        self.driver = driver
         isFramed = request.acceptsFrames
         query = try LogQuery(parameters, readsCursor: false)
         guard query.number == nil else {
@@ -56,7 +54,7 @@ struct ArrayLog: Sendable {
             var next = first
             while !Task.isCancelled {
                 let progress = try await ArrayResults(
-                    of: array, server.driver,
+                    of: array, driver,
                     waitAtMost: query.follows ? APIPaths.silenceMax : .zero
                 ) { [next] in $0.hasEnded(chunk: next) }
                 var ranges = progress.ended(except: next == 0 ? [] : [0...next - 1])
@@ -79,7 +77,7 @@ struct ArrayLog: Sendable {
     private func send(
         _ numbers: some Sequence<Int>, to output: inout Output, _ write: Response.Write
     ) async throws {
-        var batches = ChunkBatches(numbers, of: array, server.driver)
+        var batches = ChunkBatches(numbers, of: array, driver)
         while let chunks = try await batches.next(atMost: ArrayLog.readsMax) {
             let beginnings = await beginnings(of: chunks)
             for chunk in chunks {
@@ -131,7 +129,7 @@ struct ArrayLog: Sendable {
 
     private func source(of chunk: TaskStatus) -> LogSource {
         let id = chunk.spec.chunk.map { ChunkID(array: array, number: $0.number) }
-        return LogSource(server: server, task: chunk.id, chunk: id)
+        return LogSource(driver: driver, task: chunk.id, chunk: id)
     }
 }
 
@@ -143,8 +141,7 @@ extension ArrayLog {
         var failure: Refusal?
         /// How much output was added since the last write.
         private(set) var sizeBytes = 0
-        private var lines = JSONLines()
-        private var plain = ByteBuffer()
+        private var buffer = ByteBuffer()
 
         init(isFramed: Bool) {
             self.isFramed = isFramed
@@ -154,17 +151,16 @@ extension ArrayLog {
             for frame in frames {
                 sizeBytes += frame.data?.count ?? 0
                 if isFramed {
-                    try lines.add(frame)
+                    try buffer.write(json: frame)
                 } else if let data = frame.data {
-                    plain.writeBytes(data)
+                    buffer.writeBytes(data)
                 }
             }
         }
 
         mutating func flush(_ write: Response.Write) async throws {
-            let buffer = isFramed ? lines.take() : plain
-            (plain, sizeBytes) = (ByteBuffer(), 0)
-            if buffer.readableBytes > 0 { try await write(buffer) }
+            sizeBytes = 0
+            if isFramed || buffer.readableBytes > 0 { try await write(buffer.takeLines()) }
         }
 
         /// Plain output has no place for a notice, so a reply that lacks a log breaks off at its end.

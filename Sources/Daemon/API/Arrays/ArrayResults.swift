@@ -19,7 +19,7 @@ struct ArrayResults: Sendable {
             guard let progress = ArrayResults(of: id, node) else { return (nil, []) }
             return (progress, progress.isOver || condition(progress) ? [] : [id])
         }
-        guard let progress else { throw APIServer.removed(id) }
+        guard let progress else { throw Refusal.removed(id) }
         self = progress
     }
 
@@ -89,7 +89,7 @@ struct ChunkBatches {
         }
         guard !ids.isEmpty else { return nil }
         let chunks = try await driver.read { [ids] in ids.compactMap($0.chunk) }
-        guard chunks.count == ids.count else { throw APIServer.removed(array) }
+        guard chunks.count == ids.count else { throw Refusal.removed(array) }
         return chunks
     }
 }

@@ -21,7 +21,7 @@ struct MemberLog: Sendable {
     }
 
     /// The look that the request begins with.
-    mutating func first() async throws -> APIServer.Look {
+    mutating func first() async throws -> LogLook {
         let end = try await source.excerpt(of: query.attempt, from: .end)
         if !query.follows { limit = AttemptCursor(attempt: end.attempt, place: end.chunk.next) }
         guard var tail = LineTail(query.start) else {
@@ -39,7 +39,7 @@ struct MemberLog: Sendable {
     /// Reads on until the member has output or has ended, or the log has no more.
     mutating func look(
         _ attempt: FencingToken?, _ start: LogStart, wait: Duration, keepsTail: Bool = false
-    ) async throws -> APIServer.Look {
+    ) async throws -> LogLook {
         guard case .at(let place) = start else {
             return try await source.look(query, attempt, start, wait: wait)
         }
@@ -65,7 +65,7 @@ struct MemberLog: Sendable {
     }
 
     /// Leaves the member's part of a look, and ends the reading with the member.
-    private mutating func narrow(_ whole: APIServer.Look) async throws -> APIServer.Look {
+    private mutating func narrow(_ whole: LogLook) async throws -> LogLook {
         let wasResuming = isResuming
         isResuming = false
         let events = log.read(whole.chunk.entries)
@@ -85,7 +85,7 @@ struct MemberLog: Sendable {
         if case .ended = trace, whole.cursor.place != .beginning {
             look.chunk.isEnd = true
             if query.number == nil, look.end == nil {
-                let chunk = try await source.server.chunk(member.chunk)
+                let chunk = try await source.driver.chunk(member.chunk)
                 if chunk.token == whole.cursor.attempt, chunk.state != .queued { look.end = chunk }
             }
         }
@@ -101,5 +101,26 @@ struct MemberLog: Sendable {
             default: nil
             }
         }
+    }
+}
+
+extension ArrayMember {
+    /// Its status, with what its chunk's log says about it; the end of the log usually says it.
+    func status(in task: TaskStatus, _ driver: NodeDriver) async -> TaskStatus {
+        guard sharesChunk, task.started != nil else { return status(in: task, trace: .unknown) }
+        let source = LogSource(driver: driver, task: task.id, chunk: chunk)
+        var trace = MemberTrace.unknown
+        for start in [LogStart.newest(after: .beginning), .at(.beginning)] {
+            var log = ChunkLog(memberCount: chunkSize, isResumed: true)
+            var started: WallTime?
+            // The chunk's result stands without its log.
+            try? await source.scan(task.token, from: start) { entries in
+                for case .started(position, let time) in log.read(entries) { started = time }
+                return log.ends[position] == nil
+            }
+            trace = MemberTrace(of: position, in: log, started: started)
+            if trace.isCertain { break }
+        }
+        return status(in: task, trace: trace)
     }
 }

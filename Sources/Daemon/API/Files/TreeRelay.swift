@@ -12,7 +12,7 @@ final class TreeRelay: Sendable {
         @Sendable (_ blob: BlobDigest, _ tree: BlobDigest, BlobPeer) async throws(BlobError) ->
         [UInt8]
 
-    private let locate: Locate
+    let locate: Locate
     private let read: Read
     /// The node that last served each tree, and when.
     private let sources = Mutex<[BlobDigest: (peer: BlobPeer, used: Instant)]>([:])
@@ -92,11 +92,11 @@ extension TreeRelay {
     convenience init(driver: NodeDriver) {
         self.init(
             locate: { tree in
-                switch try await driver.request(.locateTree(tree)) {
-                case .treeHolders(let holders): return holders
-                case .refused(let refusal): throw refusal
-                default: throw Refusal(.unavailable, "the search for the files failed; try again")
-                }
+                guard
+                    case .treeHolders(let holders) = try await driver.ask(
+                        .locateTree(tree), audit: nil)
+                else { throw Refusal(.unavailable, "the search for the files failed; try again") }
+                return holders
             },
             read: { (blob, tree, peer) throws(BlobError) in
                 try await driver.blobs.read(blob, of: tree, from: peer)

@@ -1,8 +1,5 @@
 import Cluster
-import ControlAPI
-import Hummingbird
 import Model
-import Runner
 
 /// The task or array that runs again whatever of an ended one is not complete.
 struct TaskRetry: Sendable {
@@ -138,68 +135,4 @@ struct TaskRetry: Sendable {
 
 extension TaskStatus {
     fileprivate var hasRun: Bool { started != nil || attempts.contains { $0.started != nil } }
-}
-
-extension APIServer {
-    /// How long a retry waits for the confirmation of an end that is already shown.
-    private static let confirmationWaitMax: Duration = .seconds(5)
-
-    func retry(_ request: Request, _ fragment: String) async throws -> Response {
-        let body: RetryRequest = try await decode(request, orEmpty: RetryRequest())
-        let chosen = try await chosenID(body.id)
-        let (original, retry) = try await planRetry(of: fragment)
-        guard chosen != original else {
-            throw InvalidInput("id: a retry is a new task, and needs an ID of its own")
-        }
-        if let chosen, let stored = try await driver.read({ $0.spec(of: chosen) }) {
-            let spec = retry.isRepeated(by: stored) ? stored : retry.spec
-            return try await submit(spec, id: chosen, ack: body.ack, notices: retry.notices)
-        }
-        for (tree, name) in retry.trees where try await !fetch(tree) {
-            throw Refusal(
-                .conflict,
-                "no reachable node stores the \(name) of task \(original) any more; start the "
-                    + "nodes that are down, or submit the task again")
-        }
-        return try await submit(retry.spec, id: chosen, ack: body.ack, notices: retry.notices)
-    }
-
-    private func planRetry(of fragment: String) async throws -> (TaskID, TaskRetry) {
-        let (id, index): (TaskID, UInt32?) =
-            switch try await subject(fragment) {
-            case .task(let id), .array(let id): (id, nil)
-            case .member(let member): (member.chunk.array, member.index)
-            }
-        let task = try await driver.task(id, waitAtMost: APIServer.confirmationWaitMax) {
-            !$0.isUnconfirmed
-        }
-        guard let task else { throw APIServer.removed(id) }
-        let incomplete = try await driver.read {
-            $0.members(of: id, in: [.failed, .lost, .canceled])
-        }
-        return (id, try TaskRetry(of: task, incomplete: incomplete, only: index))
-    }
-
-    /// Stores a tree on this node, as an upload would; returns `false` if no reachable node has it.
-    func fetch(_ tree: BlobDigest) async throws -> Bool {
-        if await driver.blobs.store.has(tree: tree) { return true }
-        guard case .treeHolders(let holders) = try await ask(.locateTree(tree)) else {
-            return false
-        }
-        var failure: Refusal?
-        for holder in holders {
-            switch await driver.blobs.fetch(.tree(tree), from: holder, progress: { _ in }) {
-            case .complete: return true
-            case .missing: continue
-            case .peerFailed(let cause):
-                failure = Refusal(
-                    .unavailable, "could not fetch the task's inputs (\(cause)); try again")
-            case .storeFailed(let cause):
-                throw Refusal(
-                    .storage, "could not store the task's inputs (\(cause)); use another node")
-            }
-        }
-        if let failure { throw failure }
-        return false
-    }
 }

@@ -1,4 +1,3 @@
-import Cluster
 import ControlAPI
 import Hummingbird
 import Model
@@ -36,14 +35,10 @@ struct LogQuery {
 
     /// Reads the parameters of a request; the log of an array has cursors of its own.
     init(_ parameters: Parameters, readsCursor: Bool = true) throws {
-        follows = try LogQuery.flag("follow", parameters)
-        hasTimes = try LogQuery.flag("timestamps", parameters)
-        switch parameters.get("stream") {
-        case nil: break
-        case "stdout": filter.stream = .stdout
-        case "stderr": filter.stream = .stderr
-        case .some(let text): throw InvalidInput("stream: expected stdout or stderr, got \(text)")
-        }
+        follows = try parameters.flag("follow")
+        hasTimes = try parameters.flag("timestamps")
+        let isOutput = try parameters.choice("stream", "stdout", or: "stderr")
+        filter.stream = isOutput.map { $0 ? .stdout : .stderr }
         if let text = parameters.get("attempt") {
             guard let count = UInt32(text) else {
                 throw InvalidInput("attempt: expected a number, got \(text)")
@@ -65,14 +60,6 @@ struct LogQuery {
                         + "\(text)")
             }
             start = .lastLines(count, of: filter.stream)
-        }
-    }
-
-    static func flag(_ name: String, _ parameters: Parameters) throws -> Bool {
-        switch parameters.get(name) {
-        case nil, "false": return false
-        case "true": return true
-        case .some(let text): throw InvalidInput("\(name): expected true or false, got \(text)")
         }
     }
 

@@ -1,13 +1,14 @@
 import Cluster
 import ControlAPI
 import Foundation
-import HTTPTypes
 import Hummingbird
 import Model
-import NIOCore
 
 /// Calls: programs that clients start in tasks, and what they type, by way of any node.
-extension APIServer {
+struct ExecController: Sendable {
+    private let driver: NodeDriver
+    private let finder: TaskFinder
+
     /// How long a task's node may be silent before its client is told that the call is lost.
     private static let absenceMax: Duration = ExecSessionCommand.silenceMax
     /// How long one look at a call waits for output; a client that went away is noticed with the next.
@@ -18,58 +19,53 @@ extension APIServer {
     private static let attachWait: Duration = .seconds(10)
     /// The largest body that carries input, in bytes.
     private static let inputSizeBytesMax = ExecSessionCommand.chunkSizeBytesMax
+    private static let noResponse = Refusal(
+        .unavailable, "the exec or attach request got no response; try again")
 
-    func exec(_ request: Request, _ fragment: String) async throws -> Response {
-        let body: ExecRequest = try await decode(request)
+    init(_ driver: NodeDriver, _ finder: TaskFinder) {
+        (self.driver, self.finder) = (driver, finder)
+    }
+
+    func exec(_ context: APIContext) async throws -> Response {
+        let body: ExecRequest = try await context.decode()
         let program = try body.program()
-        let id = try await container(fragment, for: .exec)
-        return try await frames(of: request, to: id, .program(program))
+        let id = try await finder.container(of: context, for: .exec)
+        return try await frames(of: id, .program(program), audit: context.audit)
     }
 
     /// Connects with a task's own input and terminal; waits for the task to run, as its client does.
-    func attach(_ request: Request, _ fragment: String) async throws -> Response {
-        let id = try await container(fragment, for: .attach)
-        let status = try await driver.task(id, waitAtMost: APIServer.attachWait) {
+    func attach(_ context: APIContext) async throws -> Response {
+        let id = try await finder.container(of: context, for: .attach)
+        let status = try await driver.task(id, waitAtMost: Self.attachWait) {
             $0.state == .running || $0.state.isTerminal
         }
-        guard let status else { throw Refusal(.notFound, "there is no task \(fragment)") }
+        guard let status else { throw Refusal(.notFound, "there is no task \(context.id)") }
         guard status.spec.options.hasInput || status.spec.options.terminal != nil else {
             // Clients stop reattaching when the message contains "input".
             throw Refusal(
                 .invalid, "task \(id) does not accept input; run it with --stdin or --tty")
         }
-        return try await frames(of: request, to: id, .input)
+        return try await frames(of: id, .input, audit: context.audit)
     }
 
     private func frames(
-        of request: Request, to task: TaskID, _ target: ExecSessionTarget
+        of task: TaskID, _ target: ExecSessionTarget, audit: AuditEntry
     ) async throws -> Response {
         // Refusals come before the headers, so that they can be errors.
-        guard case .call(let call, let answer) = try await ask(.openCall(task, target))
-        else {
-            throw Refusal(.unavailable, "the exec or attach request got no response; try again")
+        let reply = try await driver.ask(.openCall(task, target), audit: audit)
+        guard case .call(let call, let answer) = reply else { throw Self.noResponse }
+        let first = ExecSessionFrame(call: call.text, inputAt: try Self.place(in: answer))
+        return Response { write in
+            do {
+                try await write(try ByteBuffer(json: first))
+                try await Self.passOutput(ask: { try await ask(call, to: $0) }, write: write)
+            } catch {
+                // The program is not to outlive its client.
+                _ = try? await ask(call, to: .close)
+                throw error
+            }
+            _ = try? await ask(call, to: .close)
         }
-        let place = try APIServer.place(in: answer)
-        let server = self
-        return Response(
-            status: .ok, headers: [.contentType: APIPaths.frames],
-            body: ResponseBody { writer in
-                do {
-                    let first = ExecSessionFrame(call: call.text, inputAt: place)
-                    try await writer.write(try APIServer.line(first))
-                    try await APIServer.passOutput {
-                        try await server.ask(call, to: $0)
-                    } write: {
-                        try await writer.write($0)
-                    }
-                } catch {
-                    // The program is not to outlive its client.
-                    _ = try? await server.ask(.call(call, .close))
-                    throw error
-                }
-                _ = try? await server.ask(.call(call, .close))
-                try await writer.finish(nil)
-            })
     }
 
     private static func place(in answer: ExecSessionReply) throws -> UInt64 {
@@ -78,8 +74,7 @@ extension APIServer {
         case .refused(.overloaded, let reason): throw Refusal(.overloaded, reason)
         case .refused(.invalid, let reason): throw Refusal(.invalid, reason)
         case .refused(.gone, let reason): throw Refusal(.conflict, reason)
-        case .output, .taken, .done:
-            throw Refusal(.unavailable, "the exec or attach request got no response; try again")
+        case .output, .taken, .done: throw Self.noResponse
         }
     }
 
@@ -102,8 +97,8 @@ extension APIServer {
                 where [.unavailable, .overloaded].contains(refusal.code)
             {
                 guard ContinuousClock.now - lastSign < absenceMax else {
-                    return try await write(
-                        try line(ExecSessionFrame(exitCode: 125, failure: refusal.message)))
+                    let last = ExecSessionFrame(exitCode: 125, failure: refusal.message)
+                    return try await write(try ByteBuffer(json: last))
                 }
                 try await Task.sleep(for: .milliseconds(200))
                 continue
@@ -134,75 +129,64 @@ extension APIServer {
         guard case .output(let runs, let next, let end) = answer else {
             var reason = "the session has ended"
             if case .refused(_, let text) = answer { reason = text }
-            return (try line(ExecSessionFrame(exitCode: 125, failure: reason)), nil)
+            return (try ByteBuffer(json: ExecSessionFrame(exitCode: 125, failure: reason)), nil)
         }
         var buffer = ByteBuffer()
         for run in runs {
             let stream = run.stream == .stderr ? "stderr" : "stdout"
-            var line = try line(ExecSessionFrame(stream: stream, data: Data(run.bytes)))
-            buffer.writeBuffer(&line)
+            try buffer.write(json: ExecSessionFrame(stream: stream, data: Data(run.bytes)))
         }
         switch end {
-        case nil:
-            // An empty line now and then shows whether anybody still listens.
-            if runs.isEmpty { buffer.writeString("\n") }
-            return (buffer, next)
-        case .exited(let code)?:
-            var line = try line(ExecSessionFrame(exitCode: code))
-            buffer.writeBuffer(&line)
+        case nil: return (buffer.takeLines(), next)
+        case .exited(let code)?: try buffer.write(json: ExecSessionFrame(exitCode: code))
         case .failed(let failure)?:
-            var line = try line(ExecSessionFrame(exitCode: failure.code, failure: failure.message))
-            buffer.writeBuffer(&line)
+            try buffer.write(
+                json: ExecSessionFrame(exitCode: failure.code, failure: failure.message))
         }
         return (buffer, nil)
     }
 
-    private static func line(_ frame: ExecSessionFrame) throws -> ByteBuffer {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        var buffer = ByteBuffer(bytes: try encoder.encode(frame))
-        buffer.writeString("\n")
-        return buffer
-    }
-
     // MARK: To the program
 
-    func input(_ request: Request, _ text: String) async throws -> Response {
-        let call = try call(text)
-        let parameters = request.uri.queryParameters
-        guard let place = parameters.get("at").flatMap({ UInt64($0) }) else {
+    func input(_ context: APIContext) async throws -> Response {
+        let call = try call(context.id)
+        guard let place = context.query.get("at").flatMap({ UInt64($0) }) else {
             throw InvalidInput("at: expected the byte offset in the input at which the body starts")
         }
-        let isEnd: Bool
-        switch parameters.get("end") {
-        case nil, "false": isEnd = false
-        case "true": isEnd = true
-        case let other?: throw InvalidInput("end: expected true or false, got \(other)")
-        }
-        let bytes: [UInt8]
-        do {
-            let buffer = try await request.body.collect(upTo: APIServer.inputSizeBytesMax)
-            bytes = Array(buffer.readableBytesView)
-        } catch is NIOTooManyBytesError {
+        let isEnd = try context.query.flag("end")
+        guard let bytes = try await context.body(atMost: Self.inputSizeBytesMax) else {
             throw InvalidInput(
-                "the request body is larger than \(APIServer.inputSizeBytesMax >> 10) KiB; send "
+                "the request body is larger than \(Self.inputSizeBytesMax >> 10) KiB; send "
                     + "the input in smaller parts")
         }
         switch try await answer(of: call, to: .write(bytes, at: place, isEnd: isEnd)) {
-        case .taken(let taken): return try json(InputView(taken: taken))
+        case .taken(let taken): return try .json(InputView(taken: taken))
         default: throw Refusal(.unavailable, "the input was not acknowledged; try again")
         }
     }
 
-    func resize(_ request: Request, _ text: String) async throws -> Response {
-        let call = try call(text)
-        let size: TerminalView = try await decode(request)
+    func resize(_ context: APIContext) async throws -> Response {
+        let call = try call(context.id)
+        let size: TerminalView = try await context.decode()
         _ = try await answer(
             of: call, to: .resize(TerminalSize(rows: size.rows, columns: size.columns)))
-        return try json([String: String](), status: .accepted)
+        return .accepted
     }
 
-    func call(_ text: String) throws -> Call {
+    func signal(_ context: APIContext) async throws -> Response {
+        let task = try await finder.container(of: context, for: .signal)
+        let body: SignalRequest = try await context.decode()
+        try await driver.ask(.signal(task, body.signal), audit: context.audit)
+        return .accepted
+    }
+
+    /// The owner of the task that a session is in.
+    func owned(_ session: String) async throws -> Owned {
+        let task = try await finder.owned("\(try call(session).container.task)")
+        return Owned(id: session, description: task.description, owner: task.owner)
+    }
+
+    private func call(_ text: String) throws -> Call {
         guard let call = Call(text) else {
             throw Refusal(.notFound, "there is no exec or attach session \(text)")
         }
@@ -219,9 +203,8 @@ extension APIServer {
 
     private func ask(_ call: Call, to command: ExecSessionCommand) async throws -> ExecSessionReply
     {
-        guard case .call(_, let answer) = try await ask(.call(call, command)) else {
-            throw Refusal(.unavailable, "the exec or attach request got no response; try again")
-        }
+        let reply = try await driver.ask(.call(call, command), audit: nil)
+        guard case .call(_, let answer) = reply else { throw Self.noResponse }
         return answer
     }
 }

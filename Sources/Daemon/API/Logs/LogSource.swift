@@ -1,9 +1,21 @@
 import Cluster
 import Model
 
+/// What one look at a log gave.
+struct LogLook: Sendable {
+    var chunk: LogChunk
+    var cursor: AttemptCursor
+    /// Whether output is missing before the chunk, or before what follows it.
+    var hasGap: Bool
+    /// Whether that is certain: a lost node may have had no more to tell than was read.
+    var isGapCertain = true
+    /// The task, once it has ended and all its output was read.
+    var end: TaskStatus?
+}
+
 /// Reads the log of a task or of a chunk, from one attempt to the next.
 struct LogSource: Sendable {
-    let server: APIServer
+    let driver: NodeDriver
     /// The task, or the chunk as a task.
     let task: TaskID
     /// The chunk, whose log outlives its row in the table.
@@ -30,7 +42,7 @@ struct LogSource: Sendable {
         let request: NodeRequest =
             chunk.map { .readChunkLog($0, attempt: wanted, from: start, waitAtMost: wait) }
             ?? .readLog(task, attempt: wanted, from: start, waitAtMost: wait)
-        guard case .log(let chunk, let attempt) = try await server.ask(request) else {
+        guard case .log(let chunk, let attempt) = try await driver.ask(request, audit: nil) else {
             throw Refusal(.unavailable, "the log request got no response; try again")
         }
         return (chunk, attempt)
@@ -54,14 +66,14 @@ struct LogSource: Sendable {
     /// Reads the log; if it was lost with its node, a follower continues with the next attempt.
     func look(
         _ query: LogQuery, _ wanted: FencingToken?, _ start: LogStart, wait: Duration
-    ) async throws -> APIServer.Look {
+    ) async throws -> LogLook {
         do {
             return try await read(query, wanted, start, wait: wait)
         } catch let refusal as Refusal where refusal.code == .unavailable {
             guard let wanted, query.follows, query.number == nil,
-                let next = try await server.driver.read({ $0.attempt(afterLost: wanted, of: task) })
+                let next = try await driver.read({ $0.attempt(afterLost: wanted, of: task) })
             else { throw refusal }
-            return APIServer.Look(
+            return LogLook(
                 chunk: LogChunk(entries: [], next: .beginning, isEnd: false),
                 cursor: AttemptCursor(attempt: next, place: .beginning), hasGap: true,
                 isGapCertain: false)
@@ -72,19 +84,17 @@ struct LogSource: Sendable {
     func status(
         waitAtMost limit: Duration, until condition: @escaping @Sendable (TaskStatus) -> Bool
     ) async throws -> TaskStatus? {
-        if let chunk {
-            return try await server.driver.chunk(chunk, waitAtMost: limit, until: condition)
-        }
-        return try await server.driver.task(task, waitAtMost: limit, until: condition)
+        if let chunk { return try await driver.chunk(chunk, waitAtMost: limit, until: condition) }
+        return try await driver.task(task, waitAtMost: limit, until: condition)
     }
 
     private func read(
         _ query: LogQuery, _ wanted: FencingToken?, _ start: LogStart, wait: Duration
-    ) async throws -> APIServer.Look {
+    ) async throws -> LogLook {
         let due = NodeDriver.now + wait
         let (chunk, attempt) = try await excerpt(of: wanted, from: start, wait: wait)
         let isGapCertain = chunk.hasGap(after: start)
-        var look = APIServer.Look(
+        var look = LogLook(
             chunk: chunk, cursor: AttemptCursor(attempt: attempt, place: chunk.next),
             hasGap: isGapCertain, isGapCertain: isGapCertain)
         guard attempt == nil || chunk.isEnd, query.number == nil else {
@@ -98,7 +108,7 @@ struct LogSource: Sendable {
         let status = try await status(waitAtMost: max(.zero, due - NodeDriver.now)) { [known] in
             $0.state.isTerminal || $0.token != known || attempt == nil && $0.started != nil
         }
-        guard let status else { throw APIServer.removed(self.chunk?.array ?? task) }
+        guard let status else { throw Refusal.removed(self.chunk?.array ?? task) }
         // Said once, when the reader goes on or is done; until then it looks here again.
         if status.token != attempt || status.state.isTerminal {
             look.hasGap = look.hasGap || chunk.isCut

@@ -3,62 +3,68 @@ import ControlAPI
 import Model
 
 /// What a caller may ask of a new task.
-extension APIServer {
+struct SubmissionRules: Sendable {
+    private let driver: NodeDriver
+    private let finder: TaskFinder
+    private let files: FileAccess
+
+    init(_ driver: NodeDriver, _ finder: TaskFinder, _ files: FileAccess) {
+        (self.driver, self.finder, self.files) = (driver, finder, files)
+    }
+
     /// Applies the rules for every submission, retry and schedule, and returns the spec to store.
     ///
     /// The retry of a task that ran as a Unix user keeps that account, for every caller.
-    func authorized(_ requested: TaskSpec) async throws -> TaskSpec {
+    func authorized(_ requested: TaskSpec, for caller: Caller) async throws -> TaskSpec {
         var spec = requested
         spec.submitter = caller.name
-        try authorize(priority: spec.priority)
+        try caller.authorize(priority: spec.priority)
         guard caller.isRestricted else { return spec }
         if let capability = Capabilities.forbidden(spec.options, allowed: []).first {
             throw AccessDenied.forbidden(
                 "the role user cannot add the capability \(capability), which reaches outside the "
                     + "container; remove --cap-add, or ask an administrator to run the task")
         }
-        try await authorizeInputs(of: spec)
+        try await authorizeInputs(of: spec, for: caller)
         let usesHostFiles = !spec.volumes.isEmpty || spec.rootfs.directoryPath != nil
-        spec.account = usesHostFiles ? try await account(for: spec.options) : nil
+        spec.account = usesHostFiles ? try await account(of: caller, for: spec.options) : nil
         return spec
     }
 
-    func authorize(priority: Int32) throws(AccessDenied) {
-        guard priority <= 0 || caller.role == .admin else {
-            throw AccessDenied.forbidden(
-                "priority \(priority) requires the role admin, but \(caller.name) has the "
-                    + "role \(caller.role.rawValue); use a priority of 0 or lower")
+    /// The ID that a client chose for a new task, if it did.
+    func chosenID(_ text: String?, by caller: Caller) async throws -> TaskID? {
+        guard let text else { return nil }
+        guard let id = TaskID(text) else {
+            throw InvalidInput("id: expected a version 7 UUID, got \(text)")
         }
+        try await authorize(newID: id, by: caller)
+        return id
     }
 
     /// Refuses a user an ID that another submitter's task has, or that a node may derive later.
-    func authorize(newID id: TaskID) async throws {
+    func authorize(newID id: TaskID, by caller: Caller) async throws {
         guard caller.isRestricted else { return }
         // Chunks of arrays and runs of schedules have predictable IDs of version 8.
         guard id.value.high >> 12 & 0xF == 7 else {
             throw InvalidInput("id: expected a version 7 UUID, got \(id)")
         }
-        try await driver.read { $0.spec(of: id) }.map { try checkRepeat(of: id, $0) }
+        try await driver.read { $0.spec(of: id) }.map { try caller.checkRepeat(of: id, $0) }
     }
 
-    /// Refuses a user's repeat of another's task, in words that do not tell whether the specs match.
-    func checkRepeat(of id: TaskID, _ stored: TaskSpec) throws(Refusal) {
-        guard !caller.maySeeDetails(of: stored.submitter) else { return }
-        throw Refusal(.conflict, "the ID \(id) already belongs to a different task")
-    }
-
-    private func authorizeInputs(of spec: TaskSpec) async throws {
+    private func authorizeInputs(of spec: TaskSpec, for caller: Caller) async throws {
         for tree in [spec.files?.inputs, spec.array?.entries].compactMap({ $0?.digest }) {
-            guard try await mayUse(tree: tree) else { throw foreign(tree) }
+            try await files.authorize(tree: tree, for: caller)
         }
         for dependency in spec.dependencies where dependency.upload != nil {
-            let parent = try await owned(task: "\(dependency.parent)")
+            let parent = try await finder.owned("\(dependency.parent)")
             guard caller.owns(parent.owner) else { throw AccessDenied.notOwner(caller, of: parent) }
         }
     }
 
     /// The Unix account for a user's task that mounts a node's files.
-    private func account(for options: ContainerOptions) async throws -> UnixAccount {
+    private func account(of caller: Caller, for options: ContainerOptions) async throws
+        -> UnixAccount
+    {
         let subject = "a task of the role user with --volume or --rootfs runs as its submitter"
         var found = caller.peer
         if found == nil { found = try await UserDatabase.account(named: caller.name) }
@@ -82,5 +88,21 @@ extension APIServer {
         throw AccessDenied.forbidden(
             "\(subject), \(caller.name) (UID \(account.user)), without capabilities; remove "
                 + conflict)
+    }
+}
+
+extension Caller {
+    func authorize(priority: Int32) throws(AccessDenied) {
+        guard priority <= 0 || role == .admin else {
+            throw AccessDenied.forbidden(
+                "priority \(priority) requires the role admin, but \(name) has the "
+                    + "role \(role.rawValue); use a priority of 0 or lower")
+        }
+    }
+
+    /// Refuses a user's repeat of another's task, in words that do not tell whether the specs match.
+    func checkRepeat(of id: TaskID, _ stored: TaskSpec) throws(Refusal) {
+        guard !maySeeDetails(of: stored.submitter) else { return }
+        throw Refusal(.conflict, "the ID \(id) already belongs to a different task")
     }
 }

@@ -38,7 +38,7 @@ struct TaskSelection: Hashable, Sendable {
         search.words = try TaskSelection.words(in: request.formParameters.get("search") ?? "")
         window = try TaskWindow(now: NodeDriver.wallTime) { parameters.get($0) }
         isNewestFirst = try parameters.choice("order", "newest", or: "oldest") ?? false
-        allowsStale = try parameters.choice("stale", "true", or: "false") ?? false
+        allowsStale = try parameters.flag("stale")
         guard let text: String = parameters.get("before") else { return }
         before = TaskID(text)
         guard before != nil else {

@@ -1,28 +1,32 @@
 import Cluster
 import ControlAPI
-import Foundation
-import HTTPTypes
 import Hummingbird
 import Model
-import NIOCore
 
 /// Output of tasks: from any node, in frames or plain, with or without waiting for more.
-extension APIServer {
-    func logs(_ request: Request, _ fragment: String) async throws -> Response {
-        switch try await subject(fragment) {
+struct LogController: Sendable {
+    private let driver: NodeDriver
+    private let finder: TaskFinder
+
+    init(_ driver: NodeDriver, _ finder: TaskFinder) {
+        (self.driver, self.finder) = (driver, finder)
+    }
+
+    func logs(_ context: APIContext) async throws -> Response {
+        switch try await finder.subject(of: context) {
         case .task(let id):
-            return try await logs(request, of: LogSource(server: self, task: id), member: nil)
+            return try await answer(context.request, of: LogSource(driver: driver, task: id))
         case .array(let id):
-            return try ArrayLog(id, request, server: self).response
+            return try ArrayLog(id, context.request, driver: driver).response
         case .member(let member):
-            let task = try await chunk(member.chunk).id
-            let source = LogSource(server: self, task: task, chunk: member.chunk)
-            return try await logs(request, of: source, member: member)
+            let task = try await driver.chunk(member.chunk).id
+            let source = LogSource(driver: driver, task: task, chunk: member.chunk)
+            return try await answer(context.request, of: source, member: member)
         }
     }
 
-    private func logs(
-        _ request: Request, of source: LogSource, member: ArrayMember?
+    private func answer(
+        _ request: Request, of source: LogSource, member: ArrayMember? = nil
     ) async throws -> Response {
         var wanted = try LogQuery(request.uri.queryParameters)
         if let number = wanted.number, wanted.attempt == nil {
@@ -36,14 +40,14 @@ extension APIServer {
             let first = try await begun.first()
             return Response(isFramed: isFramed) { [begun] write in
                 var log = begun
-                try await APIServer.show(
+                try await Self.show(
                     first, query, isFramed: isFramed, member: member,
                     look: { try await log.look($0, $1, wait: $2) }, write: write)
             }
         }
         let first = try await source.look(query, query.attempt, query.start, wait: .zero)
         return Response(isFramed: isFramed) { write in
-            try await APIServer.show(
+            try await Self.show(
                 first, query, isFramed: isFramed, member: member,
                 look: { try await source.look(query, $0, $1, wait: $2) }, write: write)
         }
@@ -57,8 +61,8 @@ extension APIServer {
     /// - Throws: The failure of a look, unless the request follows the log, and comes again. Whoever
     ///   wants what there is must not take a part for the whole: the connection breaks.
     static func show(
-        _ first: Look, _ query: LogQuery, isFramed: Bool, member: ArrayMember? = nil,
-        look: (FencingToken?, LogStart, Duration) async throws -> Look,
+        _ first: LogLook, _ query: LogQuery, isFramed: Bool, member: ArrayMember? = nil,
+        look: (FencingToken?, LogStart, Duration) async throws -> LogLook,
         write: (ByteBuffer) async throws -> Void
     ) async throws {
         var page = LogPage(query: query, isFramed: isFramed, member: member)
@@ -86,17 +90,5 @@ extension APIServer {
                 return
             }
         }
-    }
-
-    /// What one look at a log gave.
-    struct Look: Sendable {
-        var chunk: LogChunk
-        var cursor: AttemptCursor
-        /// Whether output is missing before the chunk, or before what follows it.
-        var hasGap: Bool
-        /// Whether that is certain: a lost node may have had no more to tell than was read.
-        var isGapCertain = true
-        /// The task, once it has ended and all its output was read.
-        var end: TaskStatus?
     }
 }

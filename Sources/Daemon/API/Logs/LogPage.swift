@@ -1,4 +1,3 @@
-import Cluster
 import ControlAPI
 import Foundation
 import Model
@@ -44,7 +43,7 @@ struct LogPage {
     }
 
     /// What is sent of one look.
-    mutating func buffer(of look: APIServer.Look) throws -> ByteBuffer {
+    mutating func buffer(of look: LogLook) throws -> ByteBuffer {
         let (look, wasCut) = withoutLaterLines(look)
         let (entries, isNewer) = query.filter.apply(to: look.chunk.entries)
         let isOver = query.filter.until.map { $0 < NodeDriver.wallTime } ?? false
@@ -56,33 +55,29 @@ struct LogPage {
             for entry in entries { buffer.writeBytes(entry.bytes) }
             return buffer
         }
-        for notice in notices(of: look) { try write(notice, to: &buffer) }
+        for notice in notices(of: look) { try buffer.write(json: notice) }
         let runs = LogPage.runs(of: entries, areTimed: query.hasTimes)
         let isNewAttempt = goesOn(to: look.cursor.attempt)
         for (index, run) in runs.enumerated() {
             let isLast = index == runs.count - 1
             var frame = LogFrame(run)
             frame.cursor = isLast && !isNewAttempt ? look.cursor.text : nil
-            try write(frame, to: &buffer)
+            try buffer.write(json: frame)
         }
         if isNewAttempt {
             // Told even without output: the earlier one's may be gone when the reader comes again.
-            try write(LogFrame(cursor: look.cursor.text, isNewAttempt: true), to: &buffer)
+            try buffer.write(json: LogFrame(cursor: look.cursor.text, isNewAttempt: true))
         }
         if let end = look.end {
-            try write(LogFrame(end: TaskView(end).naming(member)), to: &buffer)
+            try buffer.write(json: LogFrame(end: TaskView(end).naming(member)))
         } else if isPast {
-            try write(LogFrame(isPast: true), to: &buffer)
+            try buffer.write(json: LogFrame(isPast: true))
         }
-        // An empty line now and then shows whether anybody still listens.
-        if buffer.readableBytes == 0 { buffer.writeString("\n") }
-        return buffer
+        return buffer.takeLines()
     }
 
     /// Leaves out lines that were written since the last ones were counted.
-    private mutating func withoutLaterLines(
-        _ look: APIServer.Look
-    ) -> (APIServer.Look, wasCut: Bool) {
+    private mutating func withoutLaterLines(_ look: LogLook) -> (LogLook, wasCut: Bool) {
         guard var left = linesLeft else { return (look, false) }
         var look = look
         var place = look.chunk.begin
@@ -106,7 +101,7 @@ struct LogPage {
         return attempt != nil
     }
 
-    private mutating func notices(of look: APIServer.Look) -> [LogFrame] {
+    private mutating func notices(of look: LogLook) -> [LogFrame] {
         var notices: [LogFrame] = []
         if look.chunk.isCopy, !isCopyTold { notices.append(LogFrame(notice: LogPage.copyNotice)) }
         isCopyTold = look.chunk.isCopy
@@ -115,13 +110,6 @@ struct LogPage {
             notices.append(LogFrame(notice: notice, hasGap: true))
         }
         return notices
-    }
-
-    private func write(_ frame: LogFrame, to buffer: inout ByteBuffer) throws {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        buffer.writeBytes(try encoder.encode(frame))
-        buffer.writeString("\n")
     }
 
     /// Joins neighbours of one stream: a frame for each line would cost more than the line.

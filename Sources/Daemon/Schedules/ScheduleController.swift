@@ -1,58 +1,45 @@
 import Cluster
 import ControlAPI
 import Cron
-import HTTPTypes
 import Hummingbird
 import Model
 
 /// Schedules: adding, showing, pausing and removing.
-extension APIServer {
-    static let scheduleRoutes = [
-        APIRoute(.get, APIPaths.cron, .everyRole) { server, request, _ in
-            try await server.preview(request)
-        },
-        APIRoute(.get, APIPaths.schedules, .everyRole) { server, _, _ in
-            try await server.listSchedules()
-        },
-        APIRoute(.post, APIPaths.schedules, .create) { server, request, _ in
-            try await server.addSchedule(request)
-        },
-        APIRoute(.get, APIPaths.schedule("{id}"), .everyRole) { server, _, name in
-            try server.json(try await server.view(ofSchedule: try await server.schedule(name).id))
-        },
-        APIRoute(.delete, APIPaths.schedule("{id}"), .changeOwnSchedule) {
-            try await $0.changeSchedule($2, ScheduleRequest.remove)
-        },
-        APIRoute(.post, APIPaths.schedule("{id}") + "/pause", .changeOwnSchedule) {
-            try await $0.changeSchedule($2, ScheduleRequest.pause)
-        },
-        APIRoute(.post, APIPaths.schedule("{id}") + "/resume", .changeOwnSchedule) {
-            try await $0.changeSchedule($2, ScheduleRequest.resume)
-        },
-        APIRoute(.get, APIPaths.schedule("{id}") + "/runs", .everyRole) { try await $0.runs($2) },
-        APIRoute(.post, APIPaths.schedule("{id}") + "/runs", .changeOwnSchedule) {
-            try await $0.runNow($1, $2)
-        },
-    ]
+struct ScheduleController: Sendable {
+    private let driver: NodeDriver
+    private let rules: SubmissionRules
+    private let trees: ClusterTrees
 
     /// How many times a preview lists.
     private static let previewCount = 5
     /// The shortest abbreviation of an ID; a mistyped name such as `db` must not match one.
     private static let abbreviationLengthMin = 6
 
+    init(_ driver: NodeDriver, _ rules: SubmissionRules, _ trees: ClusterTrees) {
+        (self.driver, self.rules, self.trees) = (driver, rules, trees)
+    }
+
+    /// The owner of the schedule that `name` means.
+    func owned(_ name: String) async throws -> Owned {
+        let schedule = try await schedule(name)
+        return Owned(
+            id: "\(schedule.id)", description: "schedule \(schedule.spec.name ?? name)",
+            owner: schedule.spec.submitter)
+    }
+
     /// The one schedule with this name, or else with an ID that is, begins or ends so.
-    fileprivate func schedule(_ name: String) async throws -> ScheduleStatus {
+    private func schedule(_ name: String) async throws -> ScheduleStatus {
         let found = try await driver.read { node in
             if let known = TaskID(name).flatMap({ node.schedule($0, at: NodeDriver.now) }) {
                 return [known]
             }
             let all = node.scheduleList(at: NodeDriver.now)
             let named = all.filter { $0.spec.name == name }
-            guard named.isEmpty, name.count >= APIServer.abbreviationLengthMin else { return named }
+            guard named.isEmpty, name.count >= Self.abbreviationLengthMin else { return named }
             let part = name.lowercased()
             return all.filter { "\($0.id)".hasPrefix(part) || "\($0.id)".hasSuffix(part) }
         }
-        guard let first = found.first else { throw APIServer.noSchedule(name) }
+        guard let first = found.first else { throw Self.noSchedule(name) }
         guard found.count == 1 else {
             let ids = found.prefix(TableReplica.matchesMax).map { "\($0.id)" }
             throw Refusal(
@@ -67,8 +54,8 @@ extension APIServer {
         Refusal(.notFound, "there is no schedule \(name); see: client schedule list")
     }
 
-    private func preview(_ request: Request) async throws -> Response {
-        let parameters = request.uri.queryParameters
+    func preview(_ context: APIContext) async throws -> Response {
+        let parameters = context.query
         // Most HTTP libraries send a space as a plus.
         let cron = (parameters.get("cron") ?? "").replacing("+", with: " ")
         let (expression, zone) = try read(
@@ -81,7 +68,7 @@ extension APIServer {
             expression, in: zone, repeatsAfter: mayRepeat && expression.isWildcard ? now : nil)
         // Matches that daylight saving time skips are all due at one instant.
         let times = sequence(first: now) { timetable.next(after: $0) }
-        return try json(times.dropFirst().prefix(APIServer.previewCount).map(Quantities.text))
+        return try .json(times.dropFirst().prefix(Self.previewCount).map(Quantities.text))
     }
 
     private func read(_ schedule: ScheduleSpec) throws -> (CronExpression, ZoneRules) {
@@ -97,20 +84,23 @@ extension APIServer {
         }
     }
 
-    private func addSchedule(_ request: Request) async throws -> Response {
-        let body: AddScheduleRequest = try await decode(request)
+    func add(_ context: APIContext) async throws -> Response {
+        let body: AddScheduleRequest = try await context.decode()
         let times = try body.schedule()
         let (expression, zone) = try read(times)
-        var spec = try await authorized(try body.spec.spec())
+        var spec = try await rules.authorized(try body.spec.spec(), for: context.caller)
         spec.schedule = times
         let add = ScheduleRequest.add(
-            spec, id: try await chosenID(body.id), ack: try ackLevel(body.ack), zone: zone)
-        guard case .submitted(let id, let copies) = try await ask(.schedule(add)) else {
+            spec, id: try await rules.chosenID(body.id, by: context.caller),
+            ack: try AckLevel(requested: body.ack), zone: zone)
+        let answer = try await driver.ask(.schedule(add), audit: context.audit)
+        guard case .submitted(let id, let copies) = answer else {
             throw Refusal(.unavailable, "the schedule was not confirmed; try again")
         }
-        try await authorize(newID: id)
-        var notices = try await notices(
-            try await announcedWait(of: id), copies: copies, asked: body.ack)
+        try await rules.authorize(newID: id, by: context.caller)
+        var notices = try await driver.read {
+            Receipt(for: id, copies: copies, ack: body.ack, on: $0).notices
+        }
         let repeats = try await driver.read { $0.spec(of: id)?.schedule?.repeatsAfter != nil }
         if expression.isWildcard, !repeats,
             Timetable(expression, in: zone, repeatsAfter: nil)
@@ -122,50 +112,63 @@ extension APIServer {
                     + "it and add it again")
         }
         let reply = AddScheduleReply(
-            schedule: try await view(ofSchedule: id), copies: copies,
+            schedule: try await view(of: id, for: context.caller), copies: copies,
             notice: notices.isEmpty ? nil : notices.joined(separator: "; "))
-        return try json(reply, status: .created)
+        return try .json(reply, status: .created)
     }
 
-    private func changeSchedule(_ name: String, _ change: (TaskID) -> ScheduleRequest) async throws
-        -> Response
+    func show(_ context: APIContext) async throws -> Response {
+        try .json(try await view(of: try await schedule(context.id).id, for: context.caller))
+    }
+
+    var remove: APIRoute.Handler { changing { .remove($0) } }
+    var pause: APIRoute.Handler { changing { .pause($0) } }
+    var resume: APIRoute.Handler { changing { .resume($0) } }
+
+    private func changing(_ change: @escaping @Sendable (TaskID) -> ScheduleRequest)
+        -> APIRoute.Handler
     {
-        let id = try await schedule(name).id
-        _ = try await ask(.schedule(change(id)))
-        return try json(try await view(ofSchedule: id))
+        { context in
+            let id = try await schedule(context.id).id
+            try await driver.ask(.schedule(change(id)), audit: context.audit)
+            return try .json(try await view(of: id, for: context.caller))
+        }
     }
 
-    private func runNow(_ request: Request, _ name: String) async throws -> Response {
-        let body: RetryRequest = try await decode(request, orEmpty: RetryRequest())
-        let schedule = try await schedule(name)
-        try authorize(priority: schedule.spec.priority)
+    func runNow(_ context: APIContext) async throws -> Response {
+        let body: RetryRequest = try await context.decode(orEmpty: RetryRequest())
+        let schedule = try await schedule(context.id)
+        try context.caller.authorize(priority: schedule.spec.priority)
         // A node takes a submission in only with its inputs.
         if let inputs = schedule.spec.files?.inputs, !schedule.isRemoved,
-            try await !fetch(inputs.digest)
+            try await !trees.fetch(inputs.digest)
         {
             throw Refusal(
                 .conflict,
-                "no reachable node stores the input files of schedule \(schedule.spec.name ?? name); start the nodes "
-                    + "that are down, or remove the schedule and add it again")
+                "no reachable node stores the input files of schedule "
+                    + "\(schedule.spec.name ?? context.id); start the nodes that are down, or remove "
+                    + "the schedule and add it again")
         }
         let run = ScheduleRequest.runNow(
-            schedule.id, id: try await chosenID(body.id), ack: try ackLevel(body.ack))
-        return try await confirm(try await ask(.schedule(run)), ack: body.ack)
+            schedule.id, id: try await rules.chosenID(body.id, by: context.caller),
+            ack: try AckLevel(requested: body.ack))
+        let reply = try await driver.ask(.schedule(run), audit: context.audit)
+        return try await Receipt.response(to: reply, ack: body.ack, context.caller, driver)
     }
 
-    private func listSchedules() async throws -> Response {
+    func list(_ context: APIContext) async throws -> Response {
         var views: [ScheduleView] = []
         // One at a time, so that a long list does not hold the node up.
         for schedule in try await driver.read({ $0.scheduleList(at: NodeDriver.now) }) {
             if let view = try await driver.read({ ScheduleView(schedule, on: $0) }) {
-                views.append(view.shown(to: caller))
+                views.append(view.shown(to: context.caller))
             }
         }
-        return try json(views.sorted { ($0.name, $0.id) < ($1.name, $1.id) })
+        return try .json(views.sorted { ($0.name, $0.id) < ($1.name, $1.id) })
     }
 
-    private func view(ofSchedule id: TaskID) async throws -> ScheduleView {
-        let view = try await driver.read { [caller] node -> ScheduleView? in
+    private func view(of id: TaskID, for caller: Caller) async throws -> ScheduleView {
+        let view = try await driver.read { node -> ScheduleView? in
             guard let schedule = node.schedule(id, at: NodeDriver.now) else { return nil }
             var view = ScheduleView(schedule, on: node)
             if caller.maySeeDetails(of: schedule.spec.submitter) {
@@ -173,26 +176,18 @@ extension APIServer {
             }
             return view
         }
-        guard let view else { throw APIServer.noSchedule("\(id)") }
+        guard let view else { throw Self.noSchedule("\(id)") }
         return view.shown(to: caller)
     }
 
-    private func runs(_ name: String) async throws -> Response {
-        let schedule = try await schedule(name)
+    func runs(_ context: APIContext) async throws -> Response {
+        let schedule = try await schedule(context.id)
         let runs = try await driver.read { node in
             node.runs(of: schedule.id).compactMap { run in
                 node.task(run.id).map { ScheduleRunView($0, skip: run.skip) }
             }
         }
-        return try json(runs.sorted(by: ScheduleRunView.isEarlier).map { $0.shown(to: caller) })
-    }
-}
-
-extension AccessRule {
-    fileprivate static let changeOwnSchedule = submit { server, name in
-        let schedule = try await server.schedule(name)
-        return Owned(
-            id: "\(schedule.id)", description: "schedule \(schedule.spec.name ?? name)",
-            owner: schedule.spec.submitter)
+        return try .json(
+            runs.sorted(by: ScheduleRunView.isEarlier).map { $0.shown(to: context.caller) })
     }
 }

@@ -3,6 +3,13 @@ import ControlAPI
 import Model
 
 extension WaitView {
+    /// What the API shows of a wait.
+    init(_ wait: WaitReason) {
+        self.init(
+            kind: wait.kind.rawValue, reason: wait.reason, remedy: wait.remedy,
+            secondsLeft: wait.timeLeft?.secondsRoundedUp)
+    }
+
     /// Why a task waits, with the cause of a failed start if the caller may see that.
     init?(of task: TaskID, in node: Node, at now: Instant, for caller: Caller?) {
         guard var wait = WaitReport(node, at: now).wait(of: task) else { return nil }

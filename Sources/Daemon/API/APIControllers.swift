@@ -1,0 +1,47 @@
+import Runner
+
+/// One controller for each resource of the API; all sockets share them, and so their bounds.
+struct APIControllers: Sendable {
+    let finder: TaskFinder
+    let taskList: TaskListController
+    let tasks: TaskController
+    let submissions: SubmissionController
+    let exec: ExecController
+    let logs: LogController
+    let chunks: ChunkController
+    let events: EventController
+    let schedules: ScheduleController
+    let files: FileController
+    let images: ImageController
+    let nodes: NodeController
+    let cluster: ClusterController
+    let apiTokens: APITokenController
+    let monitoring: MonitoringController
+    let dashboard: DashboardController
+
+    init(
+        _ driver: NodeDriver, _ tokens: APITokenService, _ defaultRegistry: RegistryHost,
+        _ tls: APITokenController.Endpoint?, _ bodies: BlobBodies
+    ) {
+        finder = TaskFinder(driver)
+        let (scanner, replies) = (TableScanner(driver: driver), SharedReplies())
+        let trees = ClusterTrees(driver)
+        let access = FileAccess(driver, trees)
+        let rules = SubmissionRules(driver, finder, access)
+        taskList = TaskListController(driver, scanner)
+        tasks = TaskController(driver, finder, trees, scanner, replies)
+        submissions = SubmissionController(driver, finder, rules, trees)
+        exec = ExecController(driver, finder)
+        logs = LogController(driver, finder)
+        chunks = ChunkController(driver, finder)
+        events = EventController(driver, finder)
+        schedules = ScheduleController(driver, rules, trees)
+        files = FileController(driver, finder, trees, access, bodies)
+        images = ImageController(driver, defaultRegistry)
+        nodes = NodeController(driver)
+        cluster = ClusterController(driver)
+        apiTokens = APITokenController(tokens, tls)
+        monitoring = MonitoringController(driver, bodies)
+        dashboard = DashboardController(driver, finder, scanner, replies)
+    }
+}

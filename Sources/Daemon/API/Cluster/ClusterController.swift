@@ -1,0 +1,121 @@
+import Cluster
+import ControlAPI
+import Hummingbird
+import Model
+
+/// The cluster as a whole: its health, usage, join tokens, key and lock, and this node's departure.
+struct ClusterController: Sendable {
+    private let driver: NodeDriver
+
+    init(_ driver: NodeDriver) {
+        self.driver = driver
+    }
+
+    func health(_: APIContext) async throws -> Response {
+        try .json(HealthView(try await driver.read { ClusterHealth(of: $0, at: NodeDriver.now) }))
+    }
+
+    func tokens(_: APIContext) async throws -> Response {
+        try .json(try await driver.read { $0.tokens(at: NodeDriver.now) }.map(TokenStatusView.init))
+    }
+
+    func issueToken(_ context: APIContext) async throws -> Response {
+        let wish: TokenRequest = try await context.decode()
+        let lifetime = Duration.seconds(min(max(wish.lifetimeSeconds, 0), 1 << 40))
+        let uses = wish.uses.map { UInt32(clamping: $0) }
+        let issue = NodeRequest.issueToken(lifetime: lifetime, usesMax: uses)
+        guard case .token(let token, let name) = try await driver.ask(issue, audit: context.audit)
+        else { throw Refusal(.unavailable, "the node did not create a token; try again") }
+        return try .json(TokenView(token: token, name: name))
+    }
+
+    func revokeToken(_ context: APIContext) async throws -> Response {
+        try await driver.ask(.revokeToken(context.id), audit: context.audit)
+        return .accepted
+    }
+
+    func leave(_ context: APIContext) async throws -> Response {
+        try await driver.ask(.leave, audit: context.audit)
+        return .accepted
+    }
+
+    func rotateKey(_ context: APIContext) async throws -> Response {
+        try await driver.ask(.rotateKey(try await driver.nextKey()), audit: context.audit)
+        return .accepted
+    }
+
+    func recoverLock(_ context: APIContext) async throws -> Response {
+        try await driver.ask(.recoverLock, audit: context.audit)
+        let view = try await driver.read { node in
+            let now = NodeDriver.now
+            return RecoveryView(
+                generation: node.lockCommitted.generation,
+                secondsLeft: WaitReport(node, at: now).lockWait?.timeLeft?.secondsRoundedUp,
+                deadNodes: node.nodes(at: now).filter { $0.state == .dead }.map(\.name).sorted())
+        }
+        return try .json(view, status: .accepted)
+    }
+
+    /// What each submitter's tasks have taken of the cluster.
+    func usage(_ context: APIContext) async throws -> Response {
+        let (parameters, now) = (context.query, NodeDriver.wallTime)
+        let period = UsagePeriod(
+            since: try parameters.time("since", now: now),
+            until: try parameters.time("until", now: now))
+        if let since = period.since, since >= period.until ?? now {
+            throw InvalidInput(
+                "the period is empty: since (\(Quantities.text(since))) must be before "
+                    + (period.until.map { "until (\(Quantities.text($0)))" } ?? "now"))
+        }
+        var scan = UsageScan(period, submitters: Set(parameters.getAll("submitter")), now: now)
+        while !scan.isDone {
+            try Task.checkCancellation()
+            scan = try await driver.read { [scan] node in
+                var next = scan
+                next.step(over: node)
+                return next
+            }
+        }
+        let submitters = scan.totals.map(SubmitterUsage.init).sorted {
+            ($1.coreHours, $0.submitter ?? "") < ($0.coreHours, $1.submitter ?? "")
+        }
+        return try .json(
+            UsageReport(
+                since: period.since.map(Quantities.text),
+                until: Quantities.text(period.until ?? now),
+                oldestTask: scan.oldestSubmission.map(Quantities.text), submitters: submitters))
+    }
+}
+
+extension HealthView {
+    init(_ health: ClusterHealth) {
+        self.init(
+            healthy: health.isHealthy, canStartWork: health.canStartWork, summary: health.summary,
+            tolerance: health.tolerance, node: health.nodeName)
+        (nodes, alive, accepting) = (health.nodeCount, health.aliveCount, health.acceptingCount)
+        (voters, reachableVoters) = (health.voterCount, health.reachableVoterCount)
+        (quorumMargin, unconfirmed) = (health.quorumMargin, health.unconfirmedCount)
+        findings = health.findings.map {
+            HealthFindingView(
+                isFailure: $0.isFailure, code: $0.code.rawValue, message: $0.message,
+                remedy: $0.remedy, nodes: $0.nodes)
+        }
+    }
+}
+
+extension SubmitterUsage {
+    /// What the API shows of a submitter's totals.
+    init(_ submitter: String?, _ totals: UsageTotals) {
+        self.init(submitter: submitter)
+        func hours(_ seconds: Double) -> Double { (seconds / 3_600 * 1e6).rounded() / 1e6 }
+        for state in TaskState.allCases { tasks[state.rawValue] = totals.counts[state] ?? 0 }
+        coreHours = hours(totals.coreSeconds)
+        reservedCoreHours = hours(totals.reservedCoreSeconds)
+        cpuHours = hours(totals.cpuSeconds)
+        memoryGiBHours = hours(totals.byteSeconds / 0x1p30)
+        reservedMemoryGiBHours = hours(totals.reservedByteSeconds / 0x1p30)
+        resourceHours = totals.resourceSeconds.mapValues(hours)
+        gpuHours = resourceHours.removeValue(forKey: ResourceCounts.gpu) ?? 0
+        (estimatedAttempts, missingAttempts) = (totals.estimatedAttempts, totals.missingAttempts)
+    }
+}

@@ -1,0 +1,164 @@
+import Cluster
+import ControlAPI
+import Hummingbird
+import Model
+
+/// The members of the cluster: listing, removing, draining and resuming them.
+struct NodeController: Sendable {
+    private let driver: NodeDriver
+
+    /// How many digits of a node's ID may stand for it at least.
+    private static let nodePrefixSizeMin = 4
+    /// How often, and how long apart, an answer looks whether gossip has brought the same news.
+    private static let gossipLooksMax = 80
+    private static let gossipLookInterval: Duration = .milliseconds(25)
+
+    init(_ driver: NodeDriver) {
+        self.driver = driver
+    }
+
+    func list(_: APIContext) async throws -> Response {
+        try .json(try await nodes().map(NodeView.init))
+    }
+
+    func forget(_ context: APIContext) async throws -> Response {
+        try await driver.ask(.forget(try await node(context.id).id), audit: context.audit)
+        return .accepted
+    }
+
+    func evict(_ context: APIContext) async throws -> Response {
+        let wish: EvictRequest = try await context.decode()
+        let node = try await node(context.id)
+        let evict = NodeRequest.evict(node.id, isCascading: wish.cascade)
+        guard case .evicted(let evicted) = try await driver.ask(evict, audit: context.audit)
+        else { throw Refusal(.unavailable, "no node was evicted; try again") }
+        let nodes = try await nodes()
+        let others = evicted.filter { $0 != node.id }.map { other in
+            nodes.first { $0.id == other }?.name ?? "\(other)"
+        }
+        return try .json(EvictionView(evicted: [node.name] + others.sorted()))
+    }
+
+    private func nodes() async throws -> [NodeStatus] {
+        try await driver.read { $0.nodes(at: NodeDriver.now) }
+    }
+
+    /// The nodes of this ID or name; when there is none, those whose ID begins so.
+    ///
+    /// Not those whose name begins so: `node1` must not mean `node10` because `node1` is unknown. Who
+    /// was evicted is not meant when another node has its name now.
+    private static func find(_ wanted: String, among nodes: [NodeStatus]) -> [NodeStatus] {
+        let exact = nodes.filter { "\($0.id)" == wanted || $0.name == wanted }
+        let present = exact.filter { $0.state != .evicted }
+        guard present.isEmpty else { return present }
+        guard exact.isEmpty, wanted.utf8.count >= nodePrefixSizeMin else { return exact }
+        return nodes.filter { "\($0.id)".hasPrefix(wanted.lowercased()) }
+    }
+
+    /// The one node that is meant.
+    private func node(_ wanted: String) async throws -> NodeStatus {
+        let found = Self.find(wanted, among: try await nodes())
+        guard let node = found.first else {
+            throw Refusal(
+                .notFound,
+                "there is no node \(wanted); use a node name, or the first digits of a node ID")
+        }
+        guard found.count == 1 else {
+            let list = found.map { "\($0.id) (\($0.name), \($0.state.rawValue))" }.joined(
+                separator: ", ")
+            throw Refusal(
+                .conflict, "node \(wanted) is ambiguous: it matches \(list); use more of the ID")
+        }
+        return node
+    }
+
+    // MARK: Draining
+
+    func drainStatus(_ context: APIContext) async throws -> Response {
+        try await send(.status, context)
+    }
+
+    func resume(_ context: APIContext) async throws -> Response { try await send(.resume, context) }
+
+    func drain(_ context: APIContext) async throws -> Response {
+        let body = try await context.decode(orEmpty: DrainRequest())
+        // The core refuses what is out of range; the conversion must only not overflow.
+        let deadline = body.deadlineSeconds.map { Duration.seconds(min(max($0, -1), 1e9)) }
+        return try await send(
+            .start(deadline: deadline, isForced: body.force ?? false, reason: body.reason), context)
+    }
+
+    private func send(_ command: DrainCommand, _ context: APIContext) async throws -> Response {
+        let target = try await node(context.id)
+        let reply = try await driver.ask(.drain(target.id, command), audit: context.audit)
+        guard case .drain(let report) = reply else {
+            throw Refusal(.unavailable, "node \(target.name) sent no drain report; try again")
+        }
+        // The list of nodes that the client asks for next should agree with this answer.
+        for _ in 0..<Self.gossipLooksMax {
+            let known = try await nodes().first { $0.id == target.id }?.drain
+            if known?.isComplete == report.drain?.isComplete { break }
+            if known?.isComplete == true, report.drain != nil { break }
+            try await Task.sleep(for: Self.gossipLookInterval)
+        }
+        var view = DrainStatusView(report, of: target.name)
+        if report.drain?.isComplete == true {
+            view.warnings = Self.warnings(ofStopping: target, report, among: try await nodes())
+        }
+        return try .json(view)
+    }
+
+    /// What it would still cost to switch a drained node off.
+    private static func warnings(
+        ofStopping target: NodeStatus, _ report: DrainReport, among nodes: [NodeStatus]
+    ) -> [String] {
+        var warnings: [String] = []
+        let others = nodes.filter { $0.id != target.id && [.alive, .suspect].contains($0.state) }
+        let voterCount = nodes.count(where: \.isVoter)
+        if target.isVoter, target.state != .dead, !others.isEmpty,
+            others.count(where: \.isVoter) <= voterCount / 2
+        {
+            warnings.append(
+                "the lock has no quorum without node \(target.name): while it is down no task "
+                    + "starts, and running tasks stop when their node's lease ends; see 'client health'"
+            )
+        }
+        if report.uncopiedCount > 0 {
+            warnings.append(
+                "no other node has taken \(report.uncopiedCount) of the inputs, outputs and logs "
+                    + "on node \(target.name); they can't be read while it is down")
+        }
+        return warnings
+    }
+}
+
+extension DrainView {
+    init(_ drain: NodeDrain) {
+        self.init(
+            state: drain.stateName, reason: drain.reason.isEmpty ? nil : drain.reason,
+            since: drain.since.map(Quantities.text), deadline: drain.deadline.map(Quantities.text),
+            force: drain.isForced)
+    }
+}
+
+extension DrainStatusView {
+    init(_ report: DrainReport, of name: String) {
+        let drain = report.drain.map(DrainView.init)
+        self.init(node: name, state: drain?.state ?? "active")
+        (reason, since, deadline) = (drain?.reason, drain?.since, drain?.deadline)
+        secondsLeft = report.timeLeft.map { ($0.seconds * 1_000).rounded(.up) / 1_000 }
+        running = report.runningCount
+        unmovable = report.unmovable.map { "\($0)" }
+        waitingFor = report.step.map {
+            switch $0 {
+            case .tasks: "tasks"
+            case .results: "results"
+            case .quorum: "quorum"
+            case .files: "files"
+            case .taskTable: "task_table"
+            case .leadership: "leadership"
+            case .gossip: "gossip"
+            }
+        }
+    }
+}

@@ -1,0 +1,62 @@
+import ControlAPI
+import Foundation
+import Hummingbird
+
+extension ByteBuffer {
+    private static let encoder = {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        return encoder
+    }()
+
+    /// A value in JSON, with a line's end for people who look at it.
+    init(json value: some Encodable) throws {
+        self.init()
+        try write(json: value)
+    }
+
+    mutating func write(json value: some Encodable, ending: String = "\n") throws {
+        writeBytes(try Self.encoder.encode(value))
+        writeString(ending)
+    }
+
+    /// Takes what was written; an empty line if nothing was, which shows whether anybody still listens.
+    mutating func takeLines() -> ByteBuffer {
+        defer { self = ByteBuffer() }
+        return readableBytes > 0 ? self : ByteBuffer(string: "\n")
+    }
+}
+
+extension Response {
+    typealias Status = HTTPResponse.Status
+    /// Sends a piece of a reply, and returns once the client has room for more.
+    typealias Write = (ByteBuffer) async throws -> Void
+
+    /// The answer to a request that has nothing to report.
+    static var accepted: Response { Response(ByteBuffer(string: "{}\n"), status: .accepted) }
+
+    static func json(_ value: some Encodable, status: Status = .ok) throws -> Response {
+        Response(try ByteBuffer(json: value), status: status)
+    }
+
+    init(_ body: ByteBuffer, type: String = "application/json", status: Status = .ok) {
+        self.init(
+            status: status, headers: [.contentType: type], body: ResponseBody(byteBuffer: body))
+    }
+
+    /// A reply that `body` writes piece by piece; if it throws, the connection breaks.
+    init(isFramed: Bool = true, streaming body: @escaping @Sendable (Write) async throws -> Void) {
+        self.init(
+            status: .ok,
+            headers: [.contentType: isFramed ? APIPaths.frames : "application/octet-stream"],
+            body: ResponseBody { writer in
+                try await body { try await writer.write($0) }
+                try await writer.finish(nil)
+            })
+    }
+}
+
+extension Request {
+    /// Whether the client asks for one JSON object a line.
+    var acceptsFrames: Bool { headers[.accept]?.contains(APIPaths.frames) == true }
+}

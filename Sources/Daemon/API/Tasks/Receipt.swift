@@ -1,0 +1,60 @@
+import Cluster
+import ControlAPI
+import Hummingbird
+import Model
+
+/// What a user should know about a task or schedule that was accepted under poor circumstances.
+struct Receipt: Sendable {
+    /// Its wait, if that may last until an operator acts.
+    let wait: WaitView?
+    private(set) var notices: [String] = []
+
+    private static let lastingWaits: [WaitReason.Kind] = [
+        .noQuorum, .recovery, .noEligibleNode, .unknownEligibility, .drained,
+    ]
+
+    init(for task: TaskID, copies: Int, ack: String?, on node: Node) {
+        let report = WaitReport(node, at: NodeDriver.now)
+        // A schedule is no task, and has no wait of its own.
+        let reason = report.wait(of: task) ?? report.obstacleEverywhere(to: task)
+        wait = reason.flatMap { Self.lastingWaits.contains($0.kind) ? WaitView($0) : nil }
+        let members = node.nodes(at: NodeDriver.now).count { $0.state != .left }
+        let wanted =
+            ack == "majority" ? members / 2 + 1 : ack.flatMap { Int($0) } ?? min(2, members)
+        if copies < wanted {
+            notices.append("only \(copies) of \(wanted) disks hold the task so far")
+        }
+        if let text = wait?.text { notices.append(text) }
+    }
+
+    /// Answers with the task that the node has accepted, and with `notices` before the receipt's own.
+    static func response(
+        to reply: NodeReply, ack: String?, notices: [String] = [], _ caller: Caller,
+        _ driver: NodeDriver
+    ) async throws -> Response {
+        guard case .submitted(let task, let copies) = reply,
+            let status = try await driver.read({ $0.task(task) })
+        else { throw Refusal(.unavailable, "the submission was not confirmed; try again") }
+        // The other's task may have reached this node only during the request.
+        try caller.checkRepeat(of: task, status.spec)
+        var view = TaskView(status)
+        let receipt = try await driver.read { Receipt(for: task, copies: copies, ack: ack, on: $0) }
+        view.waiting = receipt.wait
+        var parts = notices + receipt.notices
+        if status.spec.account?.otherGroups.count == UnixAccount.otherGroupsMax {
+            parts.append("the task has only your lowest \(UnixAccount.otherGroupsMax) other groups")
+        }
+        return try .json(
+            SubmitReply(
+                task: view, copies: copies,
+                notice: parts.isEmpty ? nil : parts.joined(separator: "; ")),
+            status: .created)
+    }
+}
+
+extension AckLevel {
+    /// Reads the `ack` of a request; without one, two disks must hold the change.
+    init(requested text: String?) throws {
+        self = try Quantities.ack(text ?? "2").map { .copies($0) } ?? .majority
+    }
+}

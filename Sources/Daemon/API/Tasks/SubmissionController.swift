@@ -1,0 +1,96 @@
+import Cluster
+import ControlAPI
+import Hummingbird
+import Model
+
+/// Submits new tasks and retries.
+struct SubmissionController: Sendable {
+    private let driver: NodeDriver
+    private let finder: TaskFinder
+    private let rules: SubmissionRules
+    private let trees: ClusterTrees
+
+    /// How long a retry waits for the confirmation of an end that is already shown.
+    private static let confirmationWaitMax: Duration = .seconds(5)
+
+    init(
+        _ driver: NodeDriver, _ finder: TaskFinder, _ rules: SubmissionRules, _ trees: ClusterTrees
+    ) {
+        (self.driver, self.finder, self.rules, self.trees) = (driver, finder, rules, trees)
+    }
+
+    func submit(_ context: APIContext) async throws -> Response {
+        let body: SubmitRequest = try await context.decode()
+        var view = body.spec
+        view.dependencies = try await resolvingParents(of: view.dependencies)
+        let spec = try view.spec()
+        let id = try await rules.chosenID(body.id, by: context.caller)
+        return try await store(spec, id: id, ack: body.ack, notices: [], context)
+    }
+
+    func retry(_ context: APIContext) async throws -> Response {
+        let body: RetryRequest = try await context.decode(orEmpty: RetryRequest())
+        let chosen = try await rules.chosenID(body.id, by: context.caller)
+        let (original, retry) = try await planRetry(of: context)
+        guard chosen != original else {
+            throw InvalidInput("id: a retry is a new task, and needs an ID of its own")
+        }
+        if let chosen, let stored = try await driver.read({ $0.spec(of: chosen) }) {
+            let spec = retry.isRepeated(by: stored) ? stored : retry.spec
+            return try await store(spec, id: chosen, ack: body.ack, notices: retry.notices, context)
+        }
+        for (tree, name) in retry.trees where try await !trees.fetch(tree) {
+            throw Refusal(
+                .conflict,
+                "no reachable node stores the \(name) of task \(original) any more; start the "
+                    + "nodes that are down, or submit the task again")
+        }
+        return try await store(
+            retry.spec, id: chosen, ack: body.ack, notices: retry.notices, context)
+    }
+
+    private func planRetry(of context: APIContext) async throws -> (TaskID, TaskRetry) {
+        let (id, index): (TaskID, UInt32?) =
+            switch try await finder.subject(of: context) {
+            case .task(let id), .array(let id): (id, nil)
+            case .member(let member): (member.chunk.array, member.index)
+            }
+        let task = try await driver.task(id, waitAtMost: Self.confirmationWaitMax) {
+            !$0.isUnconfirmed
+        }
+        guard let task else { throw Refusal.removed(id) }
+        let incomplete = try await driver.read {
+            $0.members(of: id, in: [.failed, .lost, .canceled])
+        }
+        return (id, try TaskRetry(of: task, incomplete: incomplete, only: index))
+    }
+
+    /// Submits a task, and answers with `notices` before those of the node.
+    private func store(
+        _ requested: TaskSpec, id: TaskID?, ack: String?, notices: [String], _ context: APIContext
+    ) async throws -> Response {
+        let spec = try await rules.authorized(requested, for: context.caller)
+        let reply = try await driver.ask(
+            .submit(spec, id: id, ack: try AckLevel(requested: ack)), audit: context.audit)
+        return try await Receipt.response(
+            to: reply, ack: ack, notices: notices, context.caller, driver)
+    }
+
+    /// Replaces abbreviations by whole IDs; the node itself refuses a whole ID that it does not know.
+    private func resolvingParents(of views: [DependencyView]?) async throws -> [DependencyView]? {
+        guard var views, views.count <= Dependency.countMax else { return views }
+        for (position, view) in views.enumerated() where TaskID(view.task) == nil {
+            if let member = MemberID(view.task) {
+                throw InvalidInput(
+                    field: "dependencies",
+                    "\(member) is a member of an array; depend on the whole array, \(member.array)")
+            }
+            do {
+                views[position].task = try await finder.resolve(view.task).description
+            } catch let refusal as Refusal {
+                throw Refusal(refusal.code, "dependencies: \(refusal.message)")
+            }
+        }
+        return views
+    }
+}

@@ -1,0 +1,189 @@
+import Cluster
+import ControlAPI
+import Hummingbird
+import Model
+
+/// Tasks that exist: their status, why they wait, what they use, and canceling them.
+struct TaskController: Sendable {
+    private let driver: NodeDriver
+    private let finder: TaskFinder
+    private let trees: ClusterTrees
+    private let scanner: TableScanner
+    private let replies: SharedReplies
+
+    /// The longest that one request may wait for a task.
+    static let waitMax: Duration = .seconds(60)
+    /// How long the end of a task without files is held back while its log is copied.
+    private static let logCopyWaitMax: Duration = .seconds(2)
+    /// How many IDs one frame of a bulk cancel has.
+    private static let canceledAtOnceMax = 1_024
+
+    init(
+        _ driver: NodeDriver, _ finder: TaskFinder, _ trees: ClusterTrees, _ scanner: TableScanner,
+        _ replies: SharedReplies
+    ) {
+        (self.driver, self.finder, self.trees) = (driver, finder, trees)
+        (self.scanner, self.replies) = (scanner, replies)
+    }
+
+    func status(_ context: APIContext) async throws -> Response {
+        let text = context.query.get("wait") ?? "0"
+        guard let seconds = Int(text), seconds >= 0 else {
+            throw InvalidInput("wait: expected a number of seconds, got \(text)")
+        }
+        let limit = min(.seconds(min(seconds, 3_600)), Self.waitMax)
+        let subject = try await finder.subject(of: context)
+        var view: TaskView
+        switch subject {
+        case .task(let id), .array(let id):
+            guard let task = try await end(of: id, waitAtMost: limit) else {
+                throw Refusal.noTask(context.id)
+            }
+            view = try await self.view(of: task)
+        case .member(let member):
+            // A member's end counts once its chunk has ended, and its outputs are copied.
+            let chunk = try await driver.chunk(member.chunk, waitAtMost: limit) { $0.isFinal }
+            guard let chunk else { throw Refusal.removed(member.chunk.array) }
+            let task = await member.status(in: chunk, driver)
+            view = try await self.view(of: task).naming(member)
+            if let entries = task.spec.chunk?.entries {
+                view.member?.entry = await trees.entry(member.index, in: entries.digest)
+            }
+        }
+        if !view.isTerminal || view.unconfirmed {
+            view.waiting = try await driver.read {
+                WaitView(
+                    of: subject.waiter(in: $0), in: $0, at: NodeDriver.now, for: context.caller)
+            }
+        }
+        return try .json(view.shown(to: context.caller))
+    }
+
+    /// All that is shown where one task is looked at.
+    private func view(of task: TaskStatus) async throws -> TaskView {
+        var view = TaskView(whole: task)
+        if task.state.isTerminal, let files = task.outputs.files {
+            view.outputs?.lost = await trees.isLost(files.digest)
+        }
+        guard task.array != nil else { return view }
+        if task.spec.files != nil {
+            let results = try await driver.read { $0.chunkResults(of: task.id) }
+            view.outputs = OutputsView(ofArray: task, results)
+        }
+        return view.naming(
+            failures: try await driver.read { $0.members(of: task.id, in: [.failed, .lost]) })
+    }
+
+    /// Waits for a task's end, and then for its confirmation if it has outputs or is an array.
+    ///
+    /// The confirmation follows the copy of the outputs, after which the task's node may be switched off.
+    private func end(of id: TaskID, waitAtMost wait: Duration) async throws -> TaskStatus? {
+        let due = NodeDriver.now + wait
+        let task = try await driver.task(id, waitAtMost: wait) { $0.state.isTerminal }
+        guard let task, task.isUnconfirmed, task.array != nil || !task.outputs.trees.isEmpty else {
+            return task
+        }
+        let left = due - NodeDriver.now
+        let hasOnlyLog = task.array == nil && task.outputs.files == nil
+        let limit = hasOnlyLog ? min(left, Self.logCopyWaitMax) : left
+        return try await driver.task(id, waitAtMost: limit) { !$0.isUnconfirmed } ?? task
+    }
+
+    func stats(_ context: APIContext) async throws -> Response {
+        let id = try await finder.container(of: context, for: .stats)
+        guard case .usage(let sample) = try await driver.ask(.stats(id), audit: context.audit),
+            let task = try await driver.read({ $0.task(id) })
+        else { throw Refusal(.notFound, "there is no task \(context.id)") }
+        let member = MemberID(context.id).map {
+            MemberID(array: "\(task.spec.owningArray ?? id)", index: $0.index)
+        }
+        return try .json(
+            StatsView(
+                id: member?.description ?? "\(id)", node: task.nodeName, sample: sample,
+                spec: task.spec))
+    }
+
+    /// A task's place in the queue takes a scan of the table, so this reads a copy of the node.
+    func why(_ context: APIContext) async throws -> Response {
+        let subject = try await finder.subject(of: context)
+        // A stale answer is shared among callers, so it must not depend on one.
+        let caller = context.query.has("stale") ? nil : context.caller
+        let encode = { @Sendable in
+            try await scanner.run(on: { ($0, NodeDriver.now) }) { node, now in
+                let task = subject.waiter(in: node)
+                let waiting = WaitView(of: task, in: node, at: now, for: caller)
+                let views = node.why(task, at: now).map {
+                    WhyView(node: $0.name, reason: $0.reason, ahead: $0.ahead, waiting: waiting)
+                }
+                return try ByteBuffer(json: views)
+            }
+        }
+        guard try context.query.flag("stale") else { return Response(try await encode()) }
+        return try await replies.response("copy", context.request.uri.path, encode: encode)
+    }
+
+    // MARK: Canceling
+
+    func cancel(_ context: APIContext) async throws -> Response {
+        switch try await finder.subject(of: context) {
+        case .task(let id), .array(let id):
+            try await driver.ask(.cancel(id), audit: context.audit)
+            return .accepted
+        case .member(let member):
+            throw Refusal(
+                .conflict,
+                "member \(member.name) cannot be canceled alone; cancel its array with: client "
+                    + "cancel \(member.chunk.array)"
+                    + (member.sharesChunk
+                        ? "" : ", or stop it while it runs with: client kill \(member.name)"))
+        }
+    }
+
+    /// Cancels all tasks that have some names and labels.
+    func cancelMatching(_ context: APIContext) async throws -> Response {
+        let body: CancelRequest = try await context.decode()
+        let filter = TaskFilter(names: body.names ?? [], labels: body.labels ?? [])
+        guard !filter.names.isEmpty || !filter.labels.isEmpty || body.submitter != nil else {
+            throw InvalidInput(
+                "select the tasks to cancel with 'names' or 'labels', or by 'submitter'")
+        }
+        let caller = context.caller
+        let submitter = body.submitter ?? (caller.isRestricted ? caller.name : nil)
+        guard submitter?.utf8.count ?? 0 <= TaskSpec.submitterSizeBytesMax else {
+            throw InvalidInput("submitter: longer than \(TaskSpec.submitterSizeBytesMax) bytes")
+        }
+        if let submitter, caller.isRestricted, !caller.owns(submitter) {
+            throw AccessDenied.forbidden(
+                "\(caller.name) has the role user, which cannot cancel the tasks of \(submitter); "
+                    + "ask that user or an administrator")
+        }
+        guard max(filter.names.count, filter.labels.count) <= CancelRequest.countMax else {
+            throw InvalidInput(
+                "a request may have at most \(CancelRequest.countMax) names and as many labels; "
+                    + "split the list")
+        }
+        let cancel = NodeRequest.cancelMatching(filter, submitter: submitter)
+        guard case .canceled(let ids) = try await driver.ask(cancel, audit: context.audit) else {
+            throw Refusal(.unavailable, "the cancellation was not confirmed; try again")
+        }
+        return Response { write in
+            for start in stride(from: 0, to: ids.count, by: Self.canceledAtOnceMax) {
+                let part = ids[start...].prefix(Self.canceledAtOnceMax)
+                try await write(try ByteBuffer(json: CancelFrame(ids: part.map(\.description))))
+            }
+            try await write(try ByteBuffer(json: CancelFrame(count: ids.count)))
+        }
+    }
+}
+
+extension TaskSubject {
+    /// The record that does the waiting: a member's chunk while that has a row, and else its array.
+    fileprivate func waiter(in node: Node) -> TaskID {
+        switch self {
+        case .task(let id), .array(let id): return id
+        case .member(let member):
+            let chunk = node.chunk(member.chunk)?.id
+            return chunk.flatMap { node.spec(of: $0) == nil ? nil : $0 } ?? member.chunk.array
+        }
+    }
+}

@@ -1,0 +1,55 @@
+import Cluster
+import FileTrees
+import Model
+
+/// Keeps a user to its own blobs and trees; other roles may use all of them.
+struct FileAccess: Sendable {
+    private let driver: NodeDriver
+    private let trees: ClusterTrees
+    private let userFiles = UserFiles()
+
+    init(_ driver: NodeDriver, _ trees: ClusterTrees) {
+        (self.driver, self.trees) = (driver, trees)
+    }
+
+    /// Notes that the caller has sent this content, or was given it.
+    func grant(_ kind: UserFiles.Kind, _ digest: BlobDigest, to caller: Caller) {
+        if caller.isRestricted { userFiles.add(kind, digest, for: caller.name) }
+    }
+
+    func mayUse(blob: BlobDigest, _ caller: Caller) -> Bool {
+        !caller.isRestricted || userFiles.has(.blob, blob, for: caller.name)
+    }
+
+    /// Refuses a user unless the tree is its upload or snapshot, or one of its tasks names it.
+    ///
+    /// The refusal does not say whether the tree exists.
+    func authorize(tree: BlobDigest, for caller: Caller) async throws {
+        if !caller.isRestricted || userFiles.has(.tree, tree, for: caller.name) { return }
+        if try await driver.read({ $0.isTree(tree, namedBy: caller.name) }) { return }
+        throw AccessDenied.forbidden(
+            "tree \(tree.short) is not among the files of \(caller.name)'s tasks or recent uploads "
+                + "to this node, and the role user is limited to those; upload the files again")
+    }
+
+    /// Refuses a user unless the tree is its own and the blob is in it, or is its own too.
+    func authorize(blob digest: BlobDigest, of tree: BlobDigest, for caller: Caller) async throws {
+        try await authorize(tree: tree, for: caller)
+        guard digest != tree, !mayUse(blob: digest, caller) else { return }
+        // The store serves any blob beside a tree that it has, so the manifest must decide.
+        do {
+            for page in try TreeManifest(rootBlob: try await trees.blob(tree, of: tree)).pages {
+                grant(.blob, page, to: caller)
+                for data in try TreeManifest.dataBlobs(inPage: try await trees.blob(page, of: tree))
+                {
+                    grant(.blob, data, to: caller)
+                }
+            }
+        } catch let error as FileTreeError {
+            throw Refusal(.storage, "could not read tree \(tree.short): \(error)")
+        }
+        guard mayUse(blob: digest, caller) else {
+            throw Refusal(.notFound, "tree \(tree.short) has no blob \(digest.short)")
+        }
+    }
+}

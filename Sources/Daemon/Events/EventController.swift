@@ -1,0 +1,163 @@
+import Cluster
+import ControlAPI
+import HTTPTypes
+import Hummingbird
+import Model
+
+/// Changes as server-sent events: of the whole cluster, or of one task to its end.
+struct EventController: Sendable {
+    private let driver: NodeDriver
+    private let finder: TaskFinder
+
+    /// How often the events of a member look at the log of a chunk that it shares.
+    private static let memberPollInterval: Duration = .seconds(2)
+    private static let keepAlive = ByteBuffer(string: ": \n\n")
+
+    init(_ driver: NodeDriver, _ finder: TaskFinder) {
+        (self.driver, self.finder) = (driver, finder)
+    }
+
+    func cluster(_ context: APIContext) async throws -> Response {
+        let reader = try await driver.events(after: context.request.lastEventID)
+        return Self.eventStream { [caller = context.caller] write in
+            try await write(try reader.opening.bytes(for: caller))
+            while let events = try await reader.next() {
+                for event in events { try await write(try event.bytes(for: caller)) }
+            }
+        }
+    }
+
+    /// The task as it is, then each change of it, until it has ended for good.
+    func task(_ context: APIContext) async throws -> Response {
+        let (lastID, caller) = (context.request.lastEventID, context.caller)
+        switch try await finder.subject(of: context) {
+        case .task(let id), .array(let id):
+            let reader = try await driver.events(after: lastID)
+            return Self.eventStream { write in
+                try await Self.follow(id, reader, driver, isResumed: lastID != nil) {
+                    try await write(try $0.bytes(for: caller))
+                }
+            }
+        case .member(let member):
+            return Self.eventStream { write in
+                // A member's changes are derived from its chunk's log, and are not kept.
+                if lastID != nil {
+                    let gap = EventBuffer.Event(
+                        id: try await driver.newestEventID(), content: .gap(.unknownID))
+                    try await write(try gap.bytes(for: caller))
+                }
+                try await follow(member, for: caller, write: write)
+            }
+        }
+    }
+
+    /// Sends a member's state, then each change of it, until the end of its chunk is final.
+    private func follow(_ member: ArrayMember, for caller: Caller, write: Response.Write)
+        async throws
+    {
+        var last: TaskView?
+        var chunk = try await driver.chunk(member.chunk)
+        while true {
+            let status = await member.status(in: chunk, driver)
+            let view = TaskView(status).naming(member).shown(to: caller)
+            try await write(
+                view == last
+                    ? Self.keepAlive
+                    : try ByteBuffer(event: view, as: "task", id: try await driver.newestEventID()))
+            if chunk.isFinal { return }
+            last = view
+            let polls = member.sharesChunk && chunk.state == .running
+            let next = try await driver.chunk(
+                member.chunk, waitAtMost: polls ? Self.memberPollInterval : APIPaths.silenceMax
+            ) { [chunk] in $0 != chunk }
+            guard let next else { return }
+            chunk = next
+        }
+    }
+
+    /// Reports the changes of a task until it has ended for good.
+    ///
+    /// Its present state comes first on a new stream, and after each gap.
+    static func follow(
+        _ id: TaskID, _ reader: EventReader, _ driver: NodeDriver, isResumed: Bool,
+        send: (EventBuffer.Event) async throws -> Void
+    ) async throws {
+        /// Sends the present state, and returns whether more can follow.
+        func sendPresent() async throws -> Bool {
+            let (task, eventID) = try await driver.read { ($0.task(id), reader.skipToPresent()) }
+            guard let task else { return false }
+            try await send(EventBuffer.Event(id: eventID, content: .task(task)))
+            return !task.isFinal
+        }
+        if !isResumed, !(try await sendPresent()) { return }
+        var events = isResumed ? [reader.opening] : []
+        while true {
+            batch: for event in events {
+                switch event.content {
+                case .task(let task) where task.id == id:
+                    try await send(event)
+                    if task.isFinal { return }
+                case .task, .member: continue
+                case .gap:
+                    try await send(event)
+                    guard try await sendPresent() else { return }
+                    break batch
+                case .keepAlive:
+                    try await send(event)
+                    // No event follows for a task that is collected, or had ended before the resume.
+                    let isOver = try await driver.read {
+                        reader.isAtPresent && $0.task(id)?.isFinal != false
+                    }
+                    if isOver, !(try await sendPresent()) { return }
+                }
+            }
+            guard let next = try await reader.next() else { return }
+            events = next
+        }
+    }
+
+    private static func eventStream(
+        _ body: @escaping @Sendable (Response.Write) async throws -> Void
+    ) -> Response {
+        var response = Response { write in
+            // The answer's head goes out at once, not with the first change.
+            try await write(ByteBuffer(string: ": magpie\n\n"))
+            try await body(write)
+        }
+        response.headers = [.contentType: "text/event-stream", .cacheControl: "no-cache"]
+        return response
+    }
+}
+
+extension Request {
+    /// The ID after which an event stream resumes; an empty one counts as absent.
+    fileprivate var lastEventID: String? {
+        HTTPField.Name(EventLines.resumeHeader).flatMap { headers[$0] }.flatMap {
+            $0.isEmpty ? nil : $0
+        }
+    }
+}
+
+extension EventBuffer.Event {
+    /// How a change looks in a stream of events.
+    fileprivate func bytes(for caller: Caller) throws -> ByteBuffer {
+        switch content {
+        case .task(let task):
+            try ByteBuffer(event: TaskView(task).shown(to: caller), as: "task", id: id)
+        case .member(let node): try ByteBuffer(event: NodeView(node), as: "node", id: id)
+        // The space after the colon is optional. Clients of release 0.1.0 take only lines that have
+        // it, and would print a gap as if it were a task or a node.
+        case .gap(let gap): try ByteBuffer(event: gap, as: EventGap.name, id: id, field: "data:")
+        case .keepAlive: ByteBuffer(string: ": \nid: \(id)\n\n")
+        }
+    }
+}
+
+extension ByteBuffer {
+    fileprivate init(event: some Encodable, as kind: String, id: String, field: String = "data: ")
+        throws
+    {
+        self.init(string: "id: \(id)\nevent: \(kind)\n\(field)")
+        try write(json: event, ending: "\n\n")
+    }
+}
