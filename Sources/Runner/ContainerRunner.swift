@@ -1,85 +1,42 @@
 import Dispatch
-import Foundation
 import Glibc
 package import Model
 
 /// Runs containers under `conmon` and an OCI runtime, so that they outlive the daemon.
 ///
+/// It routes commands and notices through each container's `ContainerLife` to the components.
 /// Commands of one container are performed in order; containers are independent of each other.
 /// Everything that may block runs on threads of its own, never on Swift's cooperative ones.
 package final class ContainerRunner: @unchecked Sendable {
     /// What containers tell, in the order in which it happens to each of them.
     package let events: AsyncStream<(ContainerID, ContainerEvent)>
-
-    let configuration: RunnerConfiguration
-    let cgroups: Cgroups
-    let bundles: BundleWriter
-    let runtime: SealedRuntime
-    let guardian: Guard
-    let quota: DiskQuota
-    let hostRoot: HostRootfs
-    let tasks: TaskPool
-    let meter = UsageMeter()
-    /// Taken while all containers are measured, so that a slow measurement does not pile up.
-    let measuring = DispatchSemaphore(value: 1)
     /// The images of this node.
     package let images: ImageStore
-    let workInputs: WorkInputs
-    let chunks: ChunkStager
-    let workFolders: WorkFolders
-    let workOutputs: WorkOutputs
-    let logPacker: LogPacker
-    let endedLogs: EndedLogs
-    let tell: AsyncStream<(ContainerID, ContainerEvent)>.Continuation
-    let pool = DispatchQueue(label: "magpie.runner", attributes: .concurrent)
-    let arming = DispatchQueue(label: "magpie.guard")
-    let creates = DispatchSemaphore(value: RunnerConfiguration.createsMax)
-    let lock = NSLock()
-    /// Held while devices are checked and claimed; taken before `lock`.
-    let deviceLock = NSLock()
-    /// What has replaced the configuration's devices since the start; guarded by `lock`.
-    var newerInventory: DeviceInventory?
-    var watcher: ContainerWatcher?
-    var resourceWatch: ResourceWatch?
 
-    /// What is known about a container that has not been removed.
-    struct Entry {
-        let queue: DispatchQueue
-        var isCreated = false
-        var isStarted = false
-        var hasEnded = false
-        /// Whether a missing log folder is yet to be made, rather than removed.
-        var expectsLog = false
-        /// The program's process, once there is one; it may have ended before its monitor says so.
-        var program: pid_t?
-        /// The image that stays for it, whoever wants room.
-        var image: ImageDigest?
-        /// The devices that it was given.
-        var devices: DeviceRecord?
-        /// Which guard it hangs on; `nil` when it does not end with one.
-        var guardLife: Guard.Life?
-        /// How often a guard had been lost when the container was begun; `nil` once it is made.
-        var guardLossCount: Int?
-    }
+    /// How often ended logs and kept folders are looked after, in seconds.
+    private static let expiryIntervalSeconds = 10.0
+    /// How often a container whose processes survive their kill is looked at again.
+    private static let removalRetrySeconds = 2.0
 
-    var entries: [ContainerID: Entry] = [:]
-    var calls: [ExecSessionKey: OpenSession] = [:]
-    var inputs: [ContainerID: SessionPump] = [:]
-    /// Numbers are not used again by a later daemon: a runtime that an earlier one called may yet write.
-    var lastSessionNumber = UInt64.random(in: 0..<1 << 30)
-    let logChanges = LogChanges()
-    let retainedLogs = RetainedLogs()
-    let logReserves: LogReserves
-    /// The layers that an earlier life has left.
-    let trash: Trash
-    /// Their removal.
-    let sweep = BlockingQueue(width: 1)
-    var logFollowers = LogFollowers()
-    let rotation = DispatchQueue(label: "magpie.rotation")
-    /// The large logs that wait for their rotation, each of them once.
-    var logsToRotate: Set<ContainerID> = []
-    var rotationTimer: (any DispatchSourceTimer)?
-    var expiryTimer: (any DispatchSourceTimer)?
+    private let tell: AsyncStream<(ContainerID, ContainerEvent)>.Continuation
+    private let table = ContainerTable()
+    private let runtime: ContainerRuntime
+    private let guardian: Guard
+    private let watcher: ContainerWatcher
+    private let maker: ContainerMaker
+    private let exits: ContainerExits
+    private let janitor: ContainerJanitor
+    private let hostRoot: HostRootfs
+    private let heldImages: ContainerImages
+    private let devices: DeviceClaims
+    private let resources: ContainerResources
+    private let meter = UsageMeter()
+    private let work: ContainerWork
+    private let logs: ContainerLogs
+    private let rotator: LogRotator
+    private let sessions: ExecSessions
+    private let pool = DispatchQueue(label: "magpie.runner", attributes: .concurrent)
+    private var timers: [any DispatchSourceTimer] = []
 
     /// Prepares directories and the host's skeleton, and begins to watch.
     ///
@@ -91,65 +48,60 @@ package final class ContainerRunner: @unchecked Sendable {
     package init(
         configuration: RunnerConfiguration, images: ImageStore? = nil
     ) throws(RunnerError) {
-        self.configuration = configuration
-        cgroups = Cgroups(isRoot: configuration.rootlessUser == nil)
-        bundles = try BundleWriter(configuration: configuration, cgroups: cgroups)
-        runtime = SealedRuntime(configuration.runtime)
-        guardian = Guard(
-            program: configuration.guardProgram, socket: "\(configuration.runDirectory)/guard.sock")
+        let (data, run) = (configuration.dataDirectory, configuration.runDirectory)
+        let isRoot = configuration.rootlessUser == nil
+        let processes = ContainerProcesses(cgroups: Cgroups(isRoot: isRoot))
+        let bundles = try BundleWriter(configuration: configuration, cgroups: processes.cgroups)
+        try ContainerJanitor.makeDirectories(configuration)
         (events, tell) = AsyncStream.makeStream()
-        try ContainerRunner.claim(configuration)
-        for name in ["bundles", "calls", "exits", "runtime"] {
-            try Files.makeDirectory("\(configuration.runDirectory)/\(name)")
+        runtime = ContainerRuntime(
+            configuration: configuration, processes: processes,
+            sealed: SealedRuntime(configuration.runtime))
+        guardian = Guard(program: configuration.guardProgram, socket: "\(run)/guard.sock")
+        self.images = if let images { images } else { try Self.openImages(in: data) }
+        heldImages = ContainerImages(self.images)
+        hostRoot = try HostRootfs(directory: "\(data)/host-rootfs")
+        let quota = DiskQuota(directory: "\(data)/layers", isRoot: isRoot)
+        let (blobs, storing) = (self.images.blobs, LargeJobLimit())
+        work = try ContainerWork(bundles: bundles, quota: quota, blobs: blobs, storing: storing)
+        watcher = try ContainerWatcher(exits: "\(run)/exits")
+        let life: @Sendable (ContainerID) -> ContainerLife = table.life
+        let packer = LogPacker(blobs: blobs, limit: storing)
+        rotator = LogRotator(configuration, packer: packer, life: life)
+        logs = ContainerLogs(configuration, rotator: rotator, packer: packer, life: life)
+        sessions = ExecSessions(runtime: runtime) { life($0).isRunning }
+        devices = DeviceClaims(runtime: runtime) { life($0).isOver }
+        let tasks = TaskPool(configuration, cgroups: processes.cgroups)
+        let watch = ResourceWatch(configuration, processes, tasks)
+        resources = ContainerResources(runtime: runtime, tasks: tasks, quota: quota, watch: watch)
+        janitor = ContainerJanitor(runtime: runtime, quota: quota, work: work)
+        maker = ContainerMaker(
+            planner: ContainerPlanner(
+                bundles: bundles, images: heldImages, hostRoot: hostRoot, devices: devices),
+            work: work, resources: resources,
+            launcher: ContainerLauncher(bundles: bundles, runtime: runtime, guardian: guardian),
+            watcher: watcher, janitor: janitor)
+        exits = ContainerExits(
+            runtime: runtime, guardian: guardian, watch: watch, rotator: rotator, work: work,
+            tell: tell)
+        watcher.start { [weak self] notice, id in
+            switch notice {
+            case .exitFileAppeared: self?.enqueue(.exitFileAppeared, id)
+            case .monitorDied: self?.enqueue(.monitorDied, id)
+            case .logChanged: self?.logs.changed(id)
+            }
         }
-        for name in ["layers", "logs"] {
-            try Files.makeDirectory("\(configuration.dataDirectory)/\(name)")
-        }
-        trash = Trash(directory: "\(configuration.dataDirectory)/layers/trash")
-        quota = DiskQuota(
-            directory: "\(configuration.dataDirectory)/layers",
-            isRoot: configuration.rootlessUser == nil)
-        if let images {
-            self.images = images
-        } else {
-            self.images = try ContainerRunner.openImages(in: configuration.dataDirectory)
-        }
-        hostRoot = try HostRootfs(directory: "\(configuration.dataDirectory)/host-rootfs")
-        tasks = TaskPool(configuration, cgroups: cgroups)
-        let data = configuration.dataDirectory
-        let store = self.images.blobs
-        let storing = LargeJobLimit()
-        workInputs = WorkInputs(blobs: store, dataDirectory: data)
-        chunks = ChunkStager(blobs: store, program: configuration.chunkProgram)
-        workFolders = try WorkFolders(configuration)
-        workOutputs = WorkOutputs(
-            blobs: store, folders: workFolders, limit: storing, dataDirectory: data)
-        logPacker = LogPacker(blobs: store, limit: storing)
-        endedLogs = EndedLogs(configuration, packer: logPacker)
-        logReserves = LogReserves(segmentSizeBytes: configuration.logSegmentSizeBytesMax)
-        try startWatching()
-        resourceWatch = makeResourceWatch()
-        startRotating()
-        startExpiring()
-    }
-
-    private func startWatching() throws(RunnerError) {
-        let watcher = try ContainerWatcher(
-            exits: "\(configuration.runDirectory)/exits",
-            handlers: ContainerWatcher.Handlers(
-                exitFileAppeared: { [weak self] name in
-                    if let id = ContainerID(name) { self?.exited(id) }
-                },
-                monitorDied: { [weak self] id in self?.monitorDied(id) },
-                logChanged: { [weak self] id in self?.logChanged(id) }))
-        self.watcher = watcher
-        watcher.start()
+        let expiry = DispatchQueue(label: "magpie.expiry")
+            .timer(everySeconds: Self.expiryIntervalSeconds) { [weak self] in
+                self?.expire(at: WallTime(milliseconds: Int64(time(nil)) * 1_000))
+            }
+        timers = [expiry, rotator.makeTimer(running: table.running)]
     }
 
     /// Opens the images of a data directory; one process at a time.
     ///
     /// - Throws: `RunnerError` when its directory can't be used.
-    package static func openImages(in dataDirectory: String) throws(RunnerError) -> ImageStore {
+    private static func openImages(in dataDirectory: String) throws(RunnerError) -> ImageStore {
         do {
             return try ImageStore(directory: "\(dataDirectory)/images")
         } catch {
@@ -158,19 +110,29 @@ package final class ContainerRunner: @unchecked Sendable {
         }
     }
 
+    // MARK: The node
+
+    var configuration: RunnerConfiguration { runtime.configuration }
+
     /// The control groups' v2 hierarchy where v1 does the work: runtimes must not see it.
-    package var hiddenHierarchy: String? { cgroups.hidden }
+    package var hiddenHierarchy: String? { runtime.processes.cgroups.hidden }
 
     /// Whether what tasks write to disk can be limited here.
-    package var limitsDisk: Bool { quota.isEnforced }
+    package var limitsDisk: Bool { resources.quota.isEnforced }
 
     /// Whether memory, processors and processes of tasks can be limited here.
-    package var limitsResources: Bool { cgroups.isUsable }
+    package var limitsResources: Bool { runtime.processes.cgroups.isUsable }
 
     /// The countable resources of this node, and their devices.
-    package var inventory: DeviceInventory {
-        lock.withLock { newerInventory } ?? configuration.devices
+    package var inventory: DeviceInventory { devices.inventory }
+
+    /// Uses another inventory from now on; returns each container's devices by their names in it.
+    package func replaceInventory(with newer: DeviceInventory) -> [ContainerID: [Device]] {
+        devices.replaceInventory(with: newer)
     }
+
+    /// Says that an installed crun was passed over for its age; `nil` if none was.
+    package var runtimeNotice: String? { RuntimeVersion.notice(for: configuration) }
 
     /// Whose node it is, when it is not root's.
     package var rootlessUser: RootlessUser? { configuration.rootlessUser }
@@ -184,100 +146,288 @@ package final class ContainerRunner: @unchecked Sendable {
         return try hostRoot.acquire(for: nil)
     }
 
-    /// Performs a command; returns at once.
-    package func perform(_ id: ContainerID, _ command: ContainerCommand) {
-        // A kill must reach the unpacking of inputs, which holds the container's queue.
-        if case .create(let spec, _) = command, spec.files != nil { workInputs.expect(id) }
-        if command == .kill { workInputs.abandon(id) }
-        let queue = queue(of: id)
-        if case .create = command { update(id) { $0.expectsLog = true } }
-        queue.async { [self] in
-            switch command {
-            case .create(let spec, let devices): create(id, spec, devices)
-            case .start: start(id)
-            case .signal(let signal): signalContainer(id, signal)
-            case .stop(let signal): stop(id, signal)
-            case .noteEnd(let cause): noteEnd(id, cause)
-            case .kill: kill(id)
-            case .remove: remove(id)
-            case .removeLayer: removeLayer(id)
-            case .removeLog: removeLog(id)
-            }
-        }
-    }
-
-    /// Measures what a container's processes use, on a thread of its own.
-    package func measure(
-        _ id: ContainerID, _ handler: @escaping @Sendable (UsageSample?) -> Void
-    ) {
-        pool.async { [self] in
-            guard let entry = entry(id), entry.isCreated, !entry.hasEnded else {
-                return handler(nil)
-            }
-            handler(sample(of: ContainerPaths(id, configuration)))
-        }
+    /// Builds the root file system of tasks without an image; returns what its `/etc` lacks, if anything.
+    ///
+    /// Call it after `recover()`. A failure is reported by the first task that needs that root.
+    package func describeHostRoot() -> String? {
+        guard configuration.rootfs == nil, let root = try? prepareHostRoot(),
+            let lines = Files.text(root + HostRootfs.omissionsPath)?.split(separator: "\n"),
+            let first = lines.first
+        else { return nil }
+        return
+            "tasks without an image lack \(lines.count) of the settings in /etc, such as \(first); "
+            + "'client run cat \(HostRootfs.omissionsPath)' lists them"
     }
 
     /// Has all containers that hang on the node's lease end at this instant of CLOCK_BOOTTIME, even
     /// when this process is gone or frozen by then; returns at once.
     ///
     /// Without it no such container can be made.
-    package func arm(until deadline: Instant) {
-        // Whoever is told of the lease may make a container at once; the guard hears of it by then.
-        guardian.want(deadline)
-        arming.async { [self] in guardian.arm() }
-    }
+    package func arm(until deadline: Instant) { guardian.want(deadline) }
 
     /// Calls back once the guard has the deadline of the last `arm`, or if there is no guard.
     ///
     /// There is no call if the guard does not answer.
     package func confirmGuard(then answer: @escaping @Sendable () -> Void) {
-        arming.async { [self] in if guardian.confirm() { answer() } }
+        guardian.arming.async { [self] in if guardian.confirm() { answer() } }
+    }
+
+    /// Looks at every container of an earlier life; none is told about by `events` before.
+    ///
+    /// What belongs to none is removed, large layers after this returns.
+    package func recover() -> [AdoptedContainer] {
+        janitor.removeOrphans()
+        let ids = janitor.containers
+        for id in logs.adopt(ofContainers: Set(ids), sweep: janitor.sweep) {
+            perform(id, .removeLog)
+        }
+        sessions.removeEarlierFiles()
+        return ids.map { adopt(paths($0)) }
     }
 
     /// Ends watching; containers run on.
     package func shutdown() {
-        rotationTimer?.cancel()
-        expiryTimer?.cancel()
-        watcher?.stop()
-        resourceWatch?.stop()
-        endAllCalls()
+        for timer in timers { timer.cancel() }
+        watcher.stop()
+        resources.watch?.stop()
+        sessions.endAll()
         tell.finish()
-        logChanges.releaseAll()
-        arming.sync { guardian.release() }
+        logs.releaseReaders()
+        guardian.release()
         removeIfUnused()
     }
 
     /// Removes the run directory when no container is in it; a runner that starts makes it anew.
-    package func removeIfUnused() {
-        let directory = configuration.runDirectory
-        guard rmdir("\(directory)/bundles") == 0 else { return }
-        for name in ["/calls", "/exits", "/runtime"] { rmdir(directory + name) }
-        if configuration.rootlessUser != nil { unlink(RootlessUser.mark(in: directory)) }
-        rmdir(directory)
+    package func removeIfUnused() { janitor.removeIfUnused() }
+
+    /// Ends and removes every container of a data directory whose daemon does not run.
+    package func purge() {
+        for paths in janitor.containers.map(paths) {
+            runtime.destroy(paths)
+            if let monitor = paths.monitor { kill(monitor, SIGKILL) }
+            remove(paths)
+        }
+        images.sweep.waitUntilEmpty()
+        janitor.purge()
     }
 
-    // MARK: Bookkeeping
+    /// Deletes the raw logs and kept folders that are due at this time.
+    func expire(at now: WallTime) {
+        for id in logs.expire(at: now) { handle(.logDeleted, id) }
+        work.expireKept()
+    }
 
-    func queue(of id: ContainerID) -> DispatchQueue {
-        lock.withLock {
-            if let entry = entries[id] { return entry.queue }
-            // Not on `pool`, which adds one thread a second: a serial queue gets its own at once,
-            // so a container that waits for its image holds up no other.
-            let queue = DispatchQueue(label: "magpie.container")
-            entries[id] = Entry(queue: queue)
-            return queue
+    // MARK: Requests about containers
+
+    /// Performs a command; returns at once.
+    package func perform(_ id: ContainerID, _ command: ContainerCommand) {
+        work.willPerform(command, on: id)
+        let queue = table.queue(of: id)
+        if case .create = command { handle(.createQueued, id) }
+        queue.async { [self] in
+            handle(.command(command), id)
+            work.didPerform(command, on: id)
         }
     }
 
-    func update(_ id: ContainerID, _ change: (inout Entry) -> Void) {
-        lock.withLock {
-            guard var entry = entries[id] else { return }
-            change(&entry)
-            entries[id] = entry
+    /// Measures what a container's processes use, on a thread of its own.
+    package func measure(_ id: ContainerID, _ handler: @escaping @Sendable (UsageSample?) -> Void) {
+        pool.async { [self] in
+            handler(table.life(of: id).made == nil ? nil : runtime.processes.sample(of: paths(id)))
         }
     }
 
-    func entry(_ id: ContainerID) -> Entry? { lock.withLock { entries[id] } }
+    /// Measures all running containers on a thread of its own; calls `handler` only if any runs.
+    package func measureAll(_ handler: @escaping @Sendable ([MeasuredUse]) -> Void) {
+        let ids = table.running()
+        meter.measure(ids.map(paths), by: runtime.processes.cgroups, on: pool) { [self] in
+            // One that was removed meanwhile is not to be remembered.
+            for id in ids where table.life(of: id).isForgotten { meter.end(id) }
+            handler($0)
+        }
+    }
 
+    /// Reads a container's log, and waits for output when there is none yet.
+    ///
+    /// - Returns: `nil` when there is no such log, or it has expired and is left to its tree.
+    package func readLog(
+        _ id: ContainerID, from start: LogStart, waitAtMost: Duration
+    ) async -> LogChunk? {
+        await logs.read(id, from: start, waitAtMost: waitAtMost)
+    }
+
+    /// Carries a call's command out, or refuses it; answers exactly once, from any thread.
+    package func call(
+        _ id: ContainerID, _ key: ExecSessionKey, _ command: ExecSessionCommand,
+        _ answer: @escaping @Sendable (ExecSessionReply) -> Void
+    ) {
+        sessions.call(id, key, command, answer)
+    }
+
+    /// Stores an ended container's log and outputs in the blob store; returns at once.
+    ///
+    /// The handler is called in every case. Later commands for the container wait for it.
+    package func storeOutputs(
+        of id: ContainerID, _ files: TaskFiles?,
+        _ handler: @escaping @Sendable (AttemptOutputs) -> Void
+    ) {
+        // A creation may hang, and has no outputs to wait for.
+        (table.queuePastCreation(of: id) ?? DispatchQueue(label: "magpie.outputs")).async {
+            [self] in
+            let paths = paths(id)
+            // The log first: it may explain why the files do not fit.
+            let log = logs.store(paths)
+            var outputs = work.store(files, paths)
+            outputs.log = log
+            outputs.isLogUnstored = log == nil && LogReader(directory: paths.log).sizeBytes > 0
+            handler(outputs)
+        }
+    }
+
+    /// Stores files of a container's `/work` as they are at the moment; returns at once.
+    ///
+    /// With a path: all at or below it. Without: the outputs so far. It also works for a removed
+    /// container whose outputs could not be stored.
+    package func snapshot(
+        of id: ContainerID, _ files: TaskFiles, path: String?,
+        _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
+    ) {
+        work.snapshot(of: id, files, path: path, handler)
+    }
+
+    // MARK: A container's life
+
+    private func paths(_ id: ContainerID) -> ContainerPaths { ContainerPaths(id, configuration) }
+
+    private func enqueue(_ event: ContainerLife.Event, _ id: ContainerID) {
+        table.queue(of: id).async { [self] in handle(event, id) }
+    }
+
+    /// Tells a container's life of an event, and performs its action.
+    private func handle(_ event: ContainerLife.Event, _ id: ContainerID) {
+        guard let action = table.handle(event, of: id) else { return }
+        let paths = paths(id)
+        switch action {
+        case .perform(.create(let spec, let devices)): create(paths, spec, devices)
+        case .perform(.start): start(paths)
+        case .perform(.signal(let signal)): runtime.processes.signal(paths, signal)
+        case .perform(.stop(let own)):
+            runtime.processes.signal(paths, paths.stopSignal(chosen: own))
+        case .perform(.noteEnd(let cause)): paths.note(cause)
+        case .perform(.kill): runtime.processes.endAll(paths)
+        case .perform(.remove): remove(paths)
+        case .perform(.removeLayer): work.emptyLayer(paths)
+        case .perform(.removeLog):
+            for earlier in logs.remove(id) { perform(earlier, .removeLog) }
+            work.discardKept(upTo: id)
+            handle(.logDeleted, id)
+        case .collectExit(let made):
+            if let event = exits.collect(paths, made) { end(paths, event) }
+        case .investigateMonitor(let made, let wasStarted):
+            if let event = exits.investigateMonitor(paths, made, wasStarted: wasStarted) {
+                end(paths, event)
+            }
+        case .release:
+            devices.release(id)
+            heldImages.release(id)
+        }
+    }
+
+    private func create(_ paths: ContainerPaths, _ spec: TaskSpec, _ devices: [Device]) {
+        let id = paths.id
+        do {
+            // The log's directory first: whoever asks for the output of what failed finds it empty.
+            try paths.makeDirectories()
+            if let oldest = logs.keep(id) { perform(oldest, .removeLog) }
+            var notes: [String] = []
+            let made = try maker.make(spec, devices, paths, &notes)
+            if !notes.isEmpty { tell.yield((id, .noted(notes.joined(separator: "; ")))) }
+            handle(.created(made), id)
+            tell.yield((id, .created))
+        } catch {
+            end(paths, EarlyEnd(after: error).event)
+        }
+    }
+
+    private func start(_ paths: ContainerPaths) {
+        let id = paths.id
+        sessions.beginInput(paths)
+        // Whoever follows its log comes now.
+        rotator.withFollowers { $0.expect(in: id, at: .now, isAwaited: true) }
+        do {
+            try Files.write([], to: paths.startedMark)
+            meter.begin(id, at: .now)
+            handle(.starting, id)
+            resources.watch?.begin(paths)
+            rotator.reserve(id)
+            if let failure = try runtime.start(paths) {
+                runtime.destroy(paths)
+                // One whose guard died has not failed by its own doing: it may be made elsewhere.
+                let isUnguarded = guardian.hasLost(table.life(of: id).made?.guardLife)
+                return end(paths, isUnguarded ? .guardDied : .failed(failure))
+            }
+        } catch {
+            runtime.destroy(paths)
+            return end(paths, .failed(ContainerFailure("\(error)")))
+        }
+        tell.yield((id, .started))
+        // A short program may be over by now: its exit file was seen before the start was told.
+        if Files.exists(paths.exitFile) { handle(.exitFileAppeared, id) }
+    }
+
+    private func adopt(_ paths: ContainerPaths) -> AdoptedContainer {
+        let id = paths.id
+        let recovery = ContainerRecovery(runtime: runtime, guardian: guardian, rotator: rotator)
+        var (found, event, monitor) = recovery.find(paths)
+        _ = table.queue(of: id)
+        handle(event, id)
+        if let monitor {
+            resources.adopt(paths)
+            rotator.reserve(id)
+            hostRoot.adopt(id)
+            watcher.watch(id, log: paths.log, monitor: monitor)
+            sessions.adopt(paths)
+            // It may have ended between the look at the exit file and the watch.
+            if Files.exists(paths.exitFile) { enqueue(.exitFileAppeared, id) }
+        }
+        found.endCause = paths.endCause
+        found.devices = devices.adopt(paths)
+        return found
+    }
+
+    private func end(_ paths: ContainerPaths, _ event: ContainerEvent) {
+        let id = paths.id
+        if case .failed(let failure) = event {
+            runtime.processes.endAll(paths)
+            try? Files.write(text: "\(failure.code) \(failure.message)", to: paths.failureMark)
+        }
+        devices.clean(paths)
+        handle(.ended, id)
+        stopWatching(id)
+        paths.markLogEnded()
+        tell.yield((id, event))
+        logs.end(id)
+    }
+
+    private func remove(_ paths: ContainerPaths) {
+        let id = paths.id
+        sessions.end(of: id)
+        guard !devices.areStuck(in: paths) else {
+            return pool.asyncAfter(deadline: .now() + Self.removalRetrySeconds) { [weak self] in
+                self?.perform(id, .remove)
+            }
+        }
+        janitor.remove(paths)
+        stopWatching(id)
+        hostRoot.release(id)
+        handle(.removed, id)
+        meter.end(id)
+        logs.outlive(paths)
+    }
+
+    private func stopWatching(_ id: ContainerID) {
+        resources.release(id)
+        rotator.endReserve(of: id)
+        watcher.forget(id)
+    }
 }

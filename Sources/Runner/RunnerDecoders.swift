@@ -141,12 +141,11 @@ private final class ScratchFolder {
     init() throws(RunnerError) {
         let usual = Files.isDirectory("/dev/shm") ? "/dev/shm" : "/tmp"
         let base = getenv("TMPDIR").map { String(cString: $0) } ?? usual
-        var template = Array("\(base)/magpie-decoders-XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else { throw Files.failure("create", base) }
-        path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        guard let path = Files.makeUniqueDirectory("\(base)/magpie-decoders-") else {
+            throw Files.failure("create", base)
+        }
+        self.path = path
     }
 
-    deinit {
-        try? Tree.remove(Array(path.utf8))
-    }
+    deinit { Files.remove(path) }
 }

@@ -7,8 +7,6 @@ import Testing
 @testable import Runner
 
 extension ContainerRunner {
-    var callCount: Int { lock.withLock { calls.count } }
-
     func call(_ id: ContainerID, _ key: ExecSessionKey, _ command: ExecSessionCommand) async
         -> ExecSessionReply
     {

@@ -35,7 +35,7 @@ struct CallTests {
                 grep pids /proc/self/cgroup | cut -d: -f3; ulimit -c
                 """
             let result = try await bench.exec(id, ExecProgram(command: ["sh", "-c", look]))
-            let process = try #require(bench.runner.program(of: bench.paths(id)))
+            let process = try #require(bench.paths(id).program)
             let ours = Files.text("/proc/\(process)/status") ?? ""
             let lines = result.output.split(separator: "\n").map(String.init)
             #expect(result.end == .exited(0), "\(result.errors)")
@@ -47,7 +47,7 @@ struct CallTests {
                 #expect(ours.contains(line), "\(line)")
             }
             #expect(lines.filter { $0.contains(":\t") }.count == 4)
-            let showsGroup = RunnerBench.hasGroups && !bench.runner.cgroups.isUnified
+            let showsGroup = RunnerBench.hasGroups && !bench.cgroups.isUnified
             #expect(lines.contains(bench.paths(id).group) || !showsGroup)
             #expect(lines.last == "0")
         }
@@ -60,8 +60,8 @@ struct CallTests {
         let score = "/proc/self/oom_score_adj"
         let own = try #require(Files.text(score))
         // Lower ones take rights that not every root has.
-        Files.overwrite(score, "300")
-        defer { Files.overwrite(score, own) }
+        Files.send("300".utf8, to: score)
+        defer { Files.send(own.utf8, to: score) }
         try await RunnerBench.run { bench in
             #expect(try await bench.output(TaskSpec(command: ["cat", score])) == "0\n")
             let id = bench.newID()
@@ -264,7 +264,7 @@ struct CallTests {
             try await bench.eventually("they are gone") {
                 bench.processes(id).count == 1
                     && Files.names(in: bench.callsDirectory).isEmpty
-                    && bench.runner.callCount == 0
+                    && bench.part(ExecSessions.self).count == 0
             }
             let late = await bench.runner.call(id, key, .read(from: 0, waitAtMost: .zero))
             guard case .refused(.gone, _) = late else {
@@ -323,7 +323,7 @@ struct CallTests {
                 })
             let program = ExecSessionTarget.program(ExecProgram(command: ["sleep", "100"]))
             var keys: [ExecSessionKey] = []
-            for _ in 0..<ContainerRunner.execSessionsMax {
+            for _ in 0..<ExecSessions.countMax {
                 keys.append(try await bench.open(id, program))
             }
             let more = await bench.runner.call(id, bench.newKey(), .open(program))
@@ -332,7 +332,9 @@ struct CallTests {
                 return
             }
             for key in keys { #expect(await bench.runner.call(id, key, .close) == .done) }
-            try await bench.eventually("there is room again") { bench.runner.callCount == 0 }
+            try await bench.eventually("there is room again") {
+                bench.part(ExecSessions.self).count == 0
+            }
             #expect(Files.names(in: bench.callsDirectory).isEmpty)
             #expect(try await bench.exec(id, ExecProgram(command: ["true"])).end == .exited(0))
         }
@@ -349,7 +351,7 @@ struct CallTests {
             let key = try await bench.open(id, .input)
             _ = try await bench.open(id, .program(ExecProgram(command: ["sleep", "100"])))
             try await bench.eventually("its program has ended, and the task's input is left") {
-                bench.runner.callCount == 1
+                bench.part(ExecSessions.self).count == 1
                     && bench.processes(id).count == 2
             }
             // Nor does a task wait for input that nobody will send.
@@ -424,7 +426,7 @@ struct CallTests {
             try await bench.wrote(id, "/dev/pts/0\r\n")
             let size = TerminalSize(rows: 44, columns: 88)
             #expect(await bench.runner.call(id, key, .resize(size)) == .done)
-            let program = try #require(bench.runner.program(of: bench.paths(id)))
+            let program = try #require(bench.paths(id).program)
             try await bench.eventually("the size has changed") {
                 bench.terminalSize(of: program) == size
             }

@@ -144,8 +144,8 @@ struct ChunkTests {
                 bench.newID(), try bench.chunk(scripts: script, script, script, script)
             )
             _ = try await bench.finish(id, spec)
-            bench.runner.lock.withLock { bench.runner.logFollowers.forget(id) }
-            bench.runner.rotation.sync { bench.runner.trim(id) }
+            bench.rotator.withFollowers { $0.forget(id) }
+            bench.rotator.trimNow(id, toAtMost: .max)
             let sizes = await bench.transcript(id, spec).output.map(\.count)
             #expect(sizes == Array(repeating: 200_000, count: 4))
         }

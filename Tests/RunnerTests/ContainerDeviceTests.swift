@@ -210,7 +210,7 @@ struct ContainerDeviceTests {
                 kill(survivor, SIGKILL)
                 _ = Spawner.wait(for: survivor)
             }
-            let hierarchy = Cgroups.root + (bench.runner.cgroups.isUnified ? "" : "/pids")
+            let hierarchy = Cgroups.root + (bench.cgroups.isUnified ? "" : "/pids")
             try Files.write(
                 Array("\(survivor)".utf8), to: "\(hierarchy)\(paths.group)/cgroup.procs")
             bench.runner.perform(holder, .kill)

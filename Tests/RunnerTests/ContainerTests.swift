@@ -93,7 +93,9 @@ struct ContainerTests {
             for id in [good, bad] {
                 #expect(try await images.prune(keeping: [], limitBytes: 0).images.isEmpty)
                 bench.runner.perform(id, .remove)
-                try await bench.eventually("\(id) is forgotten") { bench.runner.entry(id) == nil }
+                try await bench.eventually("\(id) is forgotten") {
+                    bench.table.life(of: id).isForgotten
+                }
             }
             #expect(try await images.prune(keeping: [], limitBytes: 0).images == [image])
             // Without it there is nothing to hold.
@@ -219,12 +221,9 @@ struct ContainerTests {
             try await bench.start(ended, TaskSpec(command: ["sh", "-c", "exit 4"]))
             _ = try await bench.end(of: ended)
             bench.runner.shutdown()
-            let monitor = try #require(
-                bench.runner.monitor(of: ContainerPaths(orphan, bench.runner.configuration)))
+            let monitor = try #require(bench.paths(orphan).monitor)
             Glibc.kill(monitor, SIGKILL)
-            try await bench.eventually("the monitor is gone") {
-                bench.runner.monitor(of: ContainerPaths(orphan, bench.runner.configuration)) == nil
-            }
+            try await bench.eventually("the monitor is gone") { bench.paths(orphan).monitor == nil }
             try bench.restart()
             let found = Dictionary(
                 uniqueKeysWithValues: bench.runner.recover().map { ($0.id, $0.state) })
@@ -294,10 +293,10 @@ struct ContainerTests {
             let orphan = bench.newID()
             try await bench.start(orphan, TaskSpec(command: ["sleep", "100"]))
             let paths = bench.paths(orphan)
-            let program = try #require(bench.runner.program(of: paths))
+            let program = try #require(paths.program)
             bench.runner.shutdown()
             // As after a removal that was cut short: everything but the bundle is there.
-            let monitor = try #require(bench.runner.monitor(of: paths))
+            let monitor = try #require(paths.monitor)
             Files.remove(paths.bundle)
             try bench.restart()
             #expect(bench.runner.recover().map(\.id) == [kept])
@@ -309,7 +308,7 @@ struct ContainerTests {
             let cgroups = Cgroups()
             #expect(!Files.exists(paths.layer) && !Files.exists(paths.exitFile))
             if RunnerBench.hasGroups {
-                #expect(cgroups.names(below: paths.parentGroup) == ["\(kept)"])
+                #expect(cgroups.names(below: bench.group) == ["\(kept)"])
             }
             #expect(
                 Files.names(in: bench.runner.configuration.runDirectory + "/runtime") == ["\(kept)"]
@@ -334,7 +333,7 @@ struct ContainerTests {
             let start = ContinuousClock.now
             try bench.restart()
             #expect(bench.runner.recover().isEmpty)
-            let followers = bench.runner.lock.withLock { bench.runner.logFollowers }
+            let followers = bench.rotator.withFollowers { $0 }
             #expect(followers.place(in: small, at: start) == nil)
             #expect(followers.place(in: rotated, at: start) == .beginning)
         }

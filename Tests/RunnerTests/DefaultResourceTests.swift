@@ -38,10 +38,10 @@ struct DefaultResourceTests {
 
     /// Waits until the kernel's limit leaves the shared cgroup about so much, and its headroom.
     private func expectShared(_ mebibytes: UInt64, _ bench: RunnerBench) async throws {
-        let wanted = (mebibytes << 20) + bench.runner.tasks.headroomBytes
+        let wanted = (mebibytes << 20) + bench.resources.tasks.headroomBytes
         let (below, above): (UInt64, UInt64) = (24 << 20, 16 << 20)
         try await bench.eventually("the shared limit is \(mebibytes) MiB") {
-            let limit = bench.runner.cgroups.memoryLimit(of: bench.runner.configuration.sharedGroup)
+            let limit = bench.cgroups.memoryLimit(of: bench.runner.configuration.sharedGroup)
             return (wanted - below...wanted + above).contains(limit ?? 0)
         }
     }
@@ -70,7 +70,7 @@ struct DefaultResourceTests {
     @Test func `what is not named is bounded by the node alone`() async throws {
         try await onSmallNode { bench in
             let id = try await start(holding(200), on: bench)
-            let (cgroups, group) = (bench.runner.cgroups, bench.paths(id).group)
+            let (cgroups, group) = (bench.cgroups, bench.paths(id).group)
             #expect(cgroups.cpuLimit(of: group) == nil)
             #expect(cgroups.pidsLimit(of: group) == 4_096)
             #expect(cgroups.memoryLimit(of: group) ?? .max > 1 << 50)
@@ -91,7 +91,7 @@ struct DefaultResourceTests {
             spec.resources.cpuMillis = 700
             let groups = [try await start(spec, on: bench), try await start(holding(1), on: bench)]
                 .map { bench.paths($0).group }
-            let cgroups = bench.runner.cgroups
+            let cgroups = bench.cgroups
             #expect(cgroups.cpuLimit(of: groups[0]) == 700)
             let weights = groups.compactMap(cgroups.cpuWeight)
             try #require(weights.count == 2 && weights[0] > weights[1])
@@ -192,7 +192,7 @@ struct DefaultResourceTests {
         try await onSmallNode { bench in
             let named = try await start(holding(200, named: 250), on: bench)
             let hog = try await start(growing(to: 1_000), on: bench)
-            bench.runner.resourceWatch?.stop()
+            bench.resources.watch?.stop()
             bench.runner.perform(hog, .signal(SIGUSR1))
             #expect(try await bench.end(of: hog) == Self.killed)
             try await expectUnharmed(named, on: bench)
@@ -239,7 +239,7 @@ struct DefaultResourceTests {
                 return spec
             }
             let bomb = try await start(forking(1_000), on: bench)
-            let cgroups = bench.runner.cgroups
+            let cgroups = bench.cgroups
             #expect(cgroups.processCount(of: bench.paths(bomb).group) == 100)
             #expect(cgroups.pidsLimit(of: bench.group) == 200)
             #expect(bench.notes(of: bomb).first?.contains("--pids is lowered to 100") == true)

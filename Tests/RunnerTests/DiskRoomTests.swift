@@ -45,15 +45,15 @@ import Testing
                 let wait = "until [ -e /dev/shm/go ]; do sleep 0.05; done"
                 let fill = "\(wait); head -c 100M /dev/zero > /home/x; exit 1"
                 try await bench.start(hog, TaskSpec(command: ["sh", "-c", fill]))
-                let program = try #require(bench.runner.program(of: bench.paths(hog)))
+                let program = try #require(bench.paths(hog).program)
                 try Files.write([], to: "/proc/\(program)/root/dev/shm/go")
-                #expect(try await bench.end(of: hog) == .failed(ContainerRunner.endUnwritten))
+                #expect(try await bench.end(of: hog) == .endUnwritten)
                 try await bench.leavesNothing(hog)
                 // With room again a monitor that dies is what it was: a loss.
                 let other = bench.newID()
                 try await bench.start(other, TaskSpec(command: ["sleep", "1000"]))
-                kill(try #require(bench.runner.monitor(of: bench.paths(other))), SIGKILL)
-                #expect(try await bench.end(of: other) == .vanished(ContainerRunner.monitorDied))
+                kill(try #require(bench.paths(other).monitor), SIGKILL)
+                #expect(try await bench.end(of: other) == .monitorDied)
             }
         }
     }
@@ -72,7 +72,7 @@ import Testing
                     await write; seq 150000; await end; exit 5
                     """
                 try await bench.start(id, TaskSpec(command: ["sh", "-c", script]))
-                let program = try #require(bench.runner.program(of: bench.paths(id)))
+                let program = try #require(bench.paths(id).program)
                 var count = 0
                 while (try? Files.write([], to: "\(disk)/\(count)")) != nil { count += 1 }
                 try Files.write([], to: "/proc/\(program)/root/dev/shm/write")
@@ -93,7 +93,9 @@ import Testing
                 #expect(await last()?.isEnd == true)
                 // Nor is anything but the log left to tell of it later.
                 bench.runner.perform(id, .remove)
-                try await bench.eventually("it is forgotten") { bench.runner.entry(id) == nil }
+                try await bench.eventually("it is forgotten") {
+                    bench.table.life(of: id).isForgotten
+                }
                 #expect(await last()?.isEnd == true)
             }
         }

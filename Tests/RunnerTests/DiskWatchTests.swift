@@ -30,7 +30,7 @@ struct DiskWatchTests {
     }
 
     private func release(_ id: ContainerID, _ step: String, on bench: RunnerBench) throws {
-        let program = try #require(bench.runner.program(of: bench.paths(id)))
+        let program = try #require(bench.paths(id).program)
         try Files.write([], to: "/proc/\(program)/root/dev/shm/\(step)")
     }
 
@@ -99,7 +99,7 @@ struct DiskWatchTests {
             bench.runner.shutdown()
             try bench.restart()
             _ = bench.runner.recover()
-            bench.runner.rotation.sync {}
+            bench.rotator.settle()
             fill(disk)
             for id in [quiet] + loud { try release(id, "go", on: bench) }
             for id in [quiet, loud[1]] {
@@ -119,7 +119,7 @@ struct DiskWatchTests {
                 let live = try await hasGap {
                     await bench.runner.readLog(id, from: $0, waitAtMost: .zero)
                 }
-                let tree = try #require(bench.runner.storeLog(bench.paths(id)))
+                let tree = try #require(bench.part(ContainerLogs.self).store(bench.paths(id)))
                 let logs = StoredLogs(blobs: bench.blobs)
                 let stored = try await hasGap { await logs.read(tree.digest, from: $0) }
                 #expect(live == isLost && stored == isLost)
@@ -135,8 +135,8 @@ struct DiskWatchTests {
             let id = bench.newID()
             _ = try await bench.finish(id, .uncapped("sh", "-c", "yes | head -c 4M"))
             // However long that took, the first reader is still awaited.
-            bench.runner.expectFollowers(of: id)
-            bench.runner.rotation.sync { bench.runner.trim(id) }
+            bench.rotator.withFollowers { $0.expect(in: id, at: .now, isAwaited: true) }
+            bench.rotator.trimNow(id, toAtMost: .max)
             let bound = (5 << 20) + RunnerConfiguration.logAwaitedSizeBytesMax
             #expect(RunnerBench.diskUse(of: bench.paths(id).log) <= bound)
         }

@@ -236,7 +236,7 @@ struct FaultTests {
     /// Volumes are looked at, which may hang for ever, before others have to wait for that.
     @Test func `what a task asks for is checked without holding up others`() async throws {
         try await RunnerBench.run { bench in
-            let creates = bench.runner.creates
+            let creates = bench.part(ContainerMaker.self).turns
             let takenCount = (0..<RunnerConfiguration.createsMax).count { _ in
                 creates.wait(timeout: .now()) == .success
             }
@@ -273,9 +273,9 @@ struct FaultTests {
             let places = directories + ["\(bench.folder)/layers", "\(bench.folder)/logs"]
             try await bench.eventually("all is removed") {
                 places.allSatisfy { Files.names(in: $0).isEmpty }
-                    && bench.runner.cgroups.names(below: bench.group).isEmpty
+                    && bench.cgroups.names(below: bench.group).isEmpty
             }
-            #expect(bench.runner.lock.withLock { bench.runner.entries.isEmpty })
+            #expect(bench.table.isEmpty)
         }
     }
 
@@ -293,7 +293,7 @@ struct FaultTests {
                 #expect(
                     try await bench.finish(hog, TaskSpec(command: ["sh", "-c", fill]))
                         == .exited(ExitStatus(code: 7)))
-                let program = try #require(bench.runner.program(of: bench.paths(neighbour)))
+                let program = try #require(bench.paths(neighbour).program)
                 // A third one runs if it needs no room; else it has not failed, and it is said what is missing.
                 switch try await bench.finish(bench.newID(), TaskSpec(command: ["true"])) {
                 case .exited(let status): #expect(status.code == 0)
@@ -368,8 +368,8 @@ struct FaultTests {
             var spec = TaskSpec(command: ["sleep", "100"])
             spec.volumes = [VolumeMount(source: volume, target: "/mnt", isReadOnly: false)]
             try await bench.start(id, spec)
-            let monitor = try #require(bench.runner.monitor(of: bench.paths(id)))
-            let program = try #require(bench.runner.program(of: bench.paths(id)))
+            let monitor = try #require(bench.paths(id).monitor)
+            let program = try #require(bench.paths(id).program)
             #expect(isMounted(disk, for: "\(monitor)"))
             #expect(umount2(disk, 0) == 0)
             #expect(!isMounted(disk, for: "\(monitor)"))
@@ -399,7 +399,7 @@ struct FaultTests {
             try await bench.wrote(id)
             let group = bench.paths(id).group
             for _ in 0..<50 {
-                let sample = try #require(bench.runner.cgroups.sample(of: group))
+                let sample = try #require(bench.cgroups.sample(of: group))
                 #expect(sample.processCount <= 24)
             }
             bench.runner.perform(id, .kill)

@@ -24,7 +24,7 @@ struct GuardTests {
             bench.arm(for: .milliseconds(300))
             #expect(try await bench.end(of: bound).isVanished)
             // The other does not hang on the lease.
-            #expect(bench.runner.program(of: bench.paths(waiting)) != nil)
+            #expect(bench.paths(waiting).program != nil)
             bench.runner.perform(waiting, .kill)
             #expect(try await bench.end(of: waiting) == .exited(ExitStatus(code: 137)))
         }
@@ -55,15 +55,15 @@ struct GuardTests {
             bench.runner.perform(id, .start)
             let other = bench.newID()
             try await bench.start(other, TaskSpec(command: ["sleep", "1000"]))
-            #expect(bench.runner.program(of: bench.paths(id)) == nil)
+            #expect(bench.paths(id).program == nil)
         }
     }
 
     @Test func `a container can be made as soon as the lease is known`() async throws {
         try await RunnerBench.run { bench in
             // The guard hears of it only later.
-            bench.runner.arming.suspend()
-            defer { bench.runner.arming.resume() }
+            bench.part(Guard.self).arming.suspend()
+            defer { bench.part(Guard.self).arming.resume() }
             let end = try await bench.finish(bench.newID(), TaskSpec(command: ["true"]))
             #expect(end == .exited(ExitStatus(code: 0)))
         }
@@ -114,7 +114,7 @@ struct GuardTests {
             let id = bench.newID()
             try await bench.start(id, TaskSpec(command: ["sleep", "1000"]))
             bench.arm(for: .seconds(2))
-            bench.runner.arming.sync {}
+            bench.part(Guard.self).arming.sync {}
             kill(try #require(bench.guardProcess), signal)
             #expect(try await bench.end(of: id).isVanished)
             // Another guard takes its place.
@@ -130,7 +130,7 @@ struct GuardTests {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(id, TaskSpec(command: ["sleep", "1000"]))
-            let program = try #require(bench.runner.program(of: bench.paths(id)))
+            let program = try #require(bench.paths(id).program)
             let guardian = try #require(bench.guardProcess)
             bench.arm(for: .milliseconds(500))
             bench.runner.shutdown()
@@ -181,7 +181,7 @@ struct GuardTests {
         try #require(send(other, ping, ping.count, Int32(MSG_NOSIGNAL)) == ping.count)
         try #require(recv(other, &answer, answer.count, 0) > 0)
         bench.arm(for: .seconds(60))
-        bench.runner.arming.sync {}
+        bench.part(Guard.self).arming.sync {}
     }
 
     @Test func `a guard that did not answer once is armed on`() async throws {
@@ -200,7 +200,7 @@ struct GuardTests {
             let script = "until [ -e /tmp/go ]; do sleep 0.05; done; kill -9 $$"
             try await bench.start(id, TaskSpec(command: ["sh", "-c", script]))
             try interrupt(bench)
-            let program = try #require(bench.runner.program(of: bench.paths(id)))
+            let program = try #require(bench.paths(id).program)
             try Files.write([], to: "/proc/\(program)/root/tmp/go")
             let end = try await bench.end(of: id)
             #expect(end == .exited(ExitStatus(code: 137)))
@@ -221,14 +221,16 @@ struct GuardTests {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(id, TaskSpec(command: ["sleep", "1000"]))
-            let program = try #require(bench.runner.program(of: bench.paths(id)))
+            let program = try #require(bench.paths(id).program)
             let guardian = try #require(bench.guardProcess)
             let runner = bench.runner
             runner.shutdown()
             // As when a container ends, or is to be made, while the daemon does.
-            #expect(runner.guardian.current == nil)
-            #expect(throws: RunnerError.self) { try runner.guardian.open(isLeaseBound: false) }
-            runner.guardian.arm()
+            #expect(bench.part(Guard.self).current == nil)
+            #expect(throws: RunnerError.self) {
+                try bench.part(Guard.self).open(isLeaseBound: false)
+            }
+            bench.part(Guard.self).arm()
             kill(program, SIGKILL)
             try await bench.eventually("the guard ends") { !RunnerBench.isRunning(guardian) }
             try bench.restart()
@@ -255,7 +257,7 @@ struct GuardTests {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.create(id, TaskSpec(command: ["sh", "-c", "sleep 1000 & exit 3"]))
-            let sandbox = try #require(bench.runner.sandbox(of: bench.paths(id)))
+            let sandbox = try #require(bench.paths(id).sandbox)
             bench.runner.perform(id, .start)
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 3)))
             // Its parent may still have to take note of that.
@@ -273,7 +275,7 @@ struct GuardTests {
             let script = "yes & until [ -e /tmp/go ]; do sleep 0.05; done; exit 3"
             try await bench.start(id, TaskSpec(command: ["sh", "-c", script]))
             try await bench.wrote(id)
-            let program = try #require(bench.runner.program(of: bench.paths(id)))
+            let program = try #require(bench.paths(id).program)
             if isAway { bench.runner.shutdown() }
             try Files.write([], to: "/proc/\(program)/root/tmp/go")
             var end = ContainerEvent.started
@@ -300,8 +302,8 @@ struct GuardTests {
             spec.onPartition = .wait
             try await bench.start(id, spec)
             let paths = bench.paths(id)
-            let sandbox = try #require(bench.runner.sandbox(of: paths))
-            let program = try #require(bench.runner.program(of: paths))
+            let sandbox = try #require(paths.sandbox)
+            let program = try #require(paths.program)
             let guardian = try #require(bench.guardProcess)
             bench.runner.shutdown()
             kill(guardian, SIGKILL)
@@ -333,7 +335,7 @@ struct GuardTests {
             try bench.restart()
             #expect(bench.runner.recover().map(\.state) == [.created])
             let late = try Spawner.run(
-                runner.configuration.runtime, runner.runtimeOptions + ["start", "\(id)"])
+                runner.configuration.runtime, bench.runtime.options + ["start", "\(id)"])
             #expect(late.code != 0, "\(late.output)")
             bench.runner.perform(id, .kill)
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 137)))
@@ -367,7 +369,7 @@ struct GuardTests {
             try await bench.create(id, TaskSpec(command: ["true"]))
             bench.runner.shutdown()
             let paths = bench.paths(id)
-            try #require(bench.runner.sandbox(of: paths)).kill()
+            try #require(paths.sandbox).kill()
             try await bench.eventually("its monitor has noted the end") {
                 Files.exists(paths.exitFile)
             }

@@ -18,7 +18,7 @@ struct LimitTests {
             let id = bench.newID()
             try await bench.create(id, spec)
             let group = bench.paths(id).group
-            let cgroups = bench.runner.cgroups
+            let cgroups = bench.cgroups
             #expect(cgroups.memoryLimit(of: group) == 48 << 20)
             #expect(cgroups.pidsLimit(of: group) == 17)
             #expect(cgroups.cpuLimit(of: group) == 250)
@@ -109,7 +109,7 @@ struct LimitTests {
             #expect(status.code != 0)
             let project = try #require(UInt32(Files.text(bench.paths(id).projectFile) ?? ""))
             try await bench.leavesNothing(id)
-            #expect(bench.runner.quota.limit(of: project) == 0)
+            #expect(bench.resources.quota.limit(of: project) == 0)
             spec.options.diskBytes = 64 << 20
             #expect(try await bench.finish(bench.newID(), spec) == .exited(ExitStatus(code: 0)))
         }
@@ -132,7 +132,7 @@ struct LimitTests {
             #expect(bench.runner.recover().isEmpty)
             #expect(!Files.exists(paths.layer))
             try await bench.eventually("the project's number is free") {
-                bench.runner.quota.limit(of: project) == 0
+                bench.resources.quota.limit(of: project) == 0
             }
         }
     }

@@ -38,7 +38,7 @@ struct PodmanTests {
         defer { Files.remove(run) }
         // Its own defaults are higher than what some machines let root set.
         var arguments: [String] = []
-        if let hidden = bench.runner.cgroups.hidden { arguments += ["--hide", hidden] }
+        if let hidden = bench.cgroups.hidden { arguments += ["--hide", hidden] }
         arguments += [
             "--", podman, "--root", bench.folder + "/store", "--runroot", run + "/run",
             "--tmpdir", run + "/tmp", "--storage-driver", "vfs", "--runtime",

@@ -80,7 +80,7 @@ extension RunnerBench {
 
     /// Performs a command, and waits until it is done.
     func settle(_ id: ContainerID, _ command: ContainerCommand) {
-        let queue = runner.queue(of: id)
+        let queue = table.queue(of: id)
         runner.perform(id, command)
         queue.sync {}
     }

@@ -81,8 +81,8 @@ final class RunnerBench: @unchecked Sendable {
     /// A new runner on the same folder, as after a restart of the daemon.
     func restart() throws {
         // Who is dead sees to nothing any more.
-        runner.watcher?.stop()
-        runner.resourceWatch?.stop()
+        part(ContainerWatcher.self).stop()
+        resources.watch?.stop()
         runner = try RunnerBench.runner(folder, settings)
         runner.arm(until: Instant(nanoseconds: magpie_boottime()) + .seconds(600))
         lock.withLock { seen = [:] }
@@ -106,7 +106,7 @@ final class RunnerBench: @unchecked Sendable {
     func paths(_ id: ContainerID) -> ContainerPaths { ContainerPaths(id, runner.configuration) }
 
     /// The processes of a container, without the first one of its namespace.
-    func processes(_ id: ContainerID) -> [pid_t] { runner.processes(of: paths(id)) }
+    func processes(_ id: ContainerID) -> [pid_t] { runtime.processes.all(of: paths(id)) }
 
     /// What tests skip that make groups for tasks and look at them.
     static let hasGroups = RootlessUser.current == nil

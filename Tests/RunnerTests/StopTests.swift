@@ -115,13 +115,13 @@ struct StopTests {
         try await RunnerBench.run { bench in
             let (id, woke) = try await bench.startFrozen()
             let processes = bench.processes(id)
-            let first = try #require(bench.runner.sandbox(of: bench.paths(id))).process
+            let first = try #require(bench.paths(id).sandbox).process
             let freezer = "\(Cgroups.root)/freezer/\(bench.newID())"
             try Files.makeDirectory(freezer)
-            func thaw() { Files.overwrite(freezer + "/freezer.state", "THAWED") }
+            func thaw() { Files.send("THAWED".utf8, to: freezer + "/freezer.state") }
             defer { thaw() }
-            Files.overwrite(freezer + "/cgroup.procs", "\(first)")
-            Files.overwrite(freezer + "/freezer.state", "FROZEN")
+            Files.send("\(first)".utf8, to: freezer + "/cgroup.procs")
+            Files.send("FROZEN".utf8, to: freezer + "/freezer.state")
             try await bench.eventually("the first process is frozen") {
                 Files.text(freezer + "/freezer.state") == "FROZEN"
             }
@@ -180,7 +180,7 @@ extension RunnerBench {
         try await start(id, spec)
         try await wrote(id)
         let pause = try Spawner.run(
-            runner.configuration.runtime, runner.runtimeOptions + ["pause", "\(id)"])
+            runner.configuration.runtime, runtime.options + ["pause", "\(id)"])
         #expect(pause.code == 0, "\(pause.output)")
         return (id, allowed + "/woke")
     }

@@ -64,11 +64,11 @@ import Testing
             try bench.restart()
             let runner = bench.runner
             _ = runner.recover()
-            runner.sweep.waitUntilEmpty()
+            bench.janitor.sweep.waitUntilEmpty()
             _ = await bench.log(read)
-            runner.expireLogs(at: inHours(0))
+            runner.expire(at: inHours(0))
             #expect(all.allSatisfy { Files.exists(bench.paths($0).log) })
-            runner.expireLogs(at: inHours(2))
+            runner.expire(at: inHours(2))
             #expect(all.filter { Files.exists(bench.paths($0).log) } == [read, unstored])
             #expect(await runner.readLog(stored, from: .at(.beginning), waitAtMost: .zero) == nil)
             let chunk = await runner.readLog(empty, from: .at(.beginning), waitAtMost: .zero)
@@ -86,7 +86,7 @@ import Testing
             #expect(await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero) == nil)
             bench.settle(id, .remove)
             // Any command makes an entry for the container while it is performed.
-            _ = bench.runner.queue(of: id)
+            _ = bench.table.queue(of: id)
             #expect(await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero) == nil)
         }
     }

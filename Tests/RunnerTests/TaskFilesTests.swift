@@ -22,7 +22,7 @@ struct TaskFilesTests {
     func `a task reads its own cgroup, and cannot change it`(hasUserNamespace: Bool) async throws {
         try await RunnerBench.run { bench in
             let file =
-                bench.runner.cgroups.isUnified ? "memory.max" : "memory/memory.limit_in_bytes"
+                bench.cgroups.isUnified ? "memory.max" : "memory/memory.limit_in_bytes"
             let script = "f=/sys/fs/cgroup/\(file); cat $f; (echo 1G >$f) 2>/dev/null || echo shut"
             var spec = TaskSpec(command: ["sh", "-c", script])
             spec.resources.memoryBytes = 256 << 20

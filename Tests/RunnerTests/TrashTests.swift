@@ -16,26 +16,26 @@ import Testing
             let runner = bench.runner
             let layer = bench.paths(bench.newID()).layer
             try Files.makeDirectory(layer + "/upper/home")
-            runner.sweep.whileHeld {
+            bench.janitor.sweep.whileHeld {
                 #expect(runner.recover().isEmpty)
-                #expect(!Files.exists(layer) && !runner.trash.isEmpty)
+                #expect(!Files.exists(layer) && !bench.janitor.trash.isEmpty)
             }
-            try await runner.sweep.drain()
-            #expect(runner.trash.isEmpty)
+            try await bench.janitor.sweep.drain()
+            #expect(bench.janitor.trash.isEmpty)
             // What a daemon that ended has left in there goes with the next one.
-            try Files.makeDirectory(runner.trash.directory + "/old/upper")
+            try Files.makeDirectory(bench.janitor.trash.directory + "/old/upper")
             #expect(runner.recover().isEmpty)
-            try await runner.sweep.drain()
-            #expect(runner.trash.isEmpty)
+            try await bench.janitor.sweep.drain()
+            #expect(bench.janitor.trash.isEmpty)
             // Where nothing can be moved to, as on a full disk, nobody waits either.
-            Files.remove(runner.trash.directory)
-            try Files.write([], to: runner.trash.directory)
+            Files.remove(bench.janitor.trash.directory)
+            try Files.write([], to: bench.janitor.trash.directory)
             try Files.makeDirectory(layer + "/upper/home")
-            runner.sweep.whileHeld {
+            bench.janitor.sweep.whileHeld {
                 #expect(runner.recover().isEmpty)
                 #expect(Files.exists(layer))
             }
-            try await runner.sweep.drain()
+            try await bench.janitor.sweep.drain()
             #expect(!Files.exists(layer))
         }
     }

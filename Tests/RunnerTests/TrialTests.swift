@@ -29,7 +29,7 @@ struct TrialTests {
             for place in places + ["\(bench.folder)/layers"] {
                 #expect(Files.names(in: place).isEmpty, "\(place)")
             }
-            #expect(bench.runner.cgroups.names(below: bench.group).isEmpty)
+            #expect(bench.cgroups.names(below: bench.group).isEmpty)
             #expect(Files.names(in: "\(bench.folder)/logs") == ["\(id)"])
         }
     }

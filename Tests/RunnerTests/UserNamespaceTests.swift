@@ -33,14 +33,14 @@ struct UserNamespaceTests {
                 try await bench.start(
                     id, Self.spec("sh", "-c", "id -u; cat /proc/self/uid_map; sleep 100"))
                 try await bench.wrote(id)
-                let process = try #require(bench.runner.program(of: bench.paths(id)))
+                let process = try #require(bench.paths(id).program)
                 let users = numbers("Uid", of: process)
                 let first = try #require(users.first)
                 #expect(users == Array(repeating: first, count: 4) && first >= 1 << 30)
                 #expect(numbers("Gid", of: process) == users)
                 owners.insert(first)
                 // Its process 1 is none of them, so that none of them has a hold on it.
-                let sandbox = try #require(bench.runner.sandbox(of: bench.paths(id)))
+                let sandbox = try #require(bench.paths(id).sandbox)
                 #expect(numbers("Uid", of: sandbox.process).first != first)
             }
             #expect(owners.count == 2)
@@ -155,7 +155,7 @@ struct UserNamespaceTests {
             try await bench.start(id, Self.spec("sleep", "1000"))
             let look = "id -u; readlink /proc/self/ns/user; echo x > /srv/x && stat -c %u /srv/x"
             let result = try await bench.exec(id, ExecProgram(command: ["sh", "-c", look]))
-            let process = try #require(bench.runner.program(of: bench.paths(id)))
+            let process = try #require(bench.paths(id).program)
             var status = stat()
             stat("/proc/\(process)/ns/user", &status)
             #expect(result.output == "0\nuser:[\(status.st_ino)]\n0\n", "\(result.errors)")
@@ -188,7 +188,7 @@ struct UserNamespaceTests {
             #expect(try await bench.end(of: lapsed).isVanished)
             bench.arm(for: .seconds(60))
             try await bench.start(lost, Self.spec("sh", "-c", script))
-            let program = try #require(bench.runner.program(of: bench.paths(lost)))
+            let program = try #require(bench.paths(lost).program)
             Glibc.kill(try #require(bench.guardProcess), SIGKILL)
             #expect(try await bench.end(of: lost).isVanished)
             #expect(!RunnerBench.isRunning(program))

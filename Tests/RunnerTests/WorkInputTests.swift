@@ -173,7 +173,7 @@ struct WorkInputTests {
         try await RunnerBench.run { bench in
             let spec = bench.task("", inputs: try bench.upload("touch a b"))
             let id = bench.newID()
-            let queue = bench.runner.queue(of: id)
+            let queue = bench.table.queue(of: id)
             queue.suspend()
             bench.runner.perform(id, .create(spec))
             bench.runner.perform(id, .kill)

@@ -45,7 +45,7 @@ struct WorkOutputTests {
             #expect(try await bench.storeOutputs(unstored, spec.files).failure != nil)
             let unknown = bench.newID()
             #expect(try await bench.storeOutputs(unknown, spec.files).isEmpty)
-            #expect(bench.runner.entry(unknown) == nil)
+            #expect(bench.table.life(of: unknown).isForgotten)
         }
     }
 
@@ -70,7 +70,7 @@ struct WorkOutputTests {
                 let (id, _, outputs) = try await bench.complete(spec)
                 #expect(outputs.files == nil && outputs.failure != nil)
                 bench.settle(id, .remove)
-                bench.runner.workFolders.freeDiskSpace(olderThan: WorkFolders.fullDiskTimeMax)
+                bench.part(ContainerWork.self).expireKept()
                 #expect(DiskSpace(of: disk)?.isFull == true)
                 bench.settle(bench.newID(), .removeLayer)
                 #expect(Files.names(in: WorkFolders.keptDirectory(in: bench.folder)).isEmpty)

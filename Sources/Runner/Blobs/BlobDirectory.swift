@@ -18,11 +18,8 @@ struct BlobDirectory: Sendable {
 
     /// The size of a blob; `nil` when it is not here.
     func sizeBytes(of digest: ImageDigest) -> UInt64? {
-        var status = stat()
-        guard lstat(path(of: digest), &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
-            return nil
-        }
-        return UInt64(status.st_size)
+        guard let status = Files.status(path(of: digest)) else { return nil }
+        return status.st_mode & S_IFMT == S_IFREG ? UInt64(status.st_size) : nil
     }
 
     /// The disk space of a blob; `nil` when it is not here.
@@ -75,7 +72,7 @@ struct BlobDirectory: Sendable {
     }
 
     /// Has the names of all blobs on disk.
-    func sync() throws(ImageError) { try Tree.sync(directory: path) }
+    func sync() throws(ImageError) { try Files.flush(path) }
 
     /// All blobs that are here.
     var all: [ImageDigest] { Files.names(in: path).compactMap { ImageDigest(hex: $0) } }
@@ -84,20 +81,8 @@ struct BlobDirectory: Sendable {
     ///
     /// - Throws: When the folder cannot be listed completely.
     func forEachName(_ body: (String) -> Void) throws(ImageError) {
-        guard let handle = opendir(path) else {
-            if errno == ENOENT { return }
-            throw .system("list", path)
-        }
-        defer { closedir(handle) }
-        while true {
-            errno = 0
-            guard let entry = readdir(handle) else { break }
-            let name = withUnsafePointer(to: &entry.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if name != ".", name != ".." { body(name) }
-        }
-        guard errno == 0 else { throw .system("list", path) }
+        let code = Files.forEachEntry(in: path) { name, _ in body(name) }
+        guard code == 0 || code == ENOENT else { throw .system("list", path, errno: code) }
     }
 
     /// Visits the blobs without holding them all.

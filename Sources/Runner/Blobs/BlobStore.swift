@@ -232,8 +232,8 @@ package final class BlobStore: @unchecked Sendable {
                 try Files.makeDirectory(folder.path)
             }
         } catch { throw BlobError(error) }
-        try Tree.sync(directory: directory)
-        try Tree.sync(directory: "\(directory)/..")
+        try Files.flush(directory)
+        try Files.flush("\(directory)/..")
         hasFolders = true
     }
 

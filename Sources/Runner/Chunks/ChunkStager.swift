@@ -32,7 +32,7 @@ struct ChunkStager: Sendable {
             grace: plan.spec.grace, workFolder: plan.work == nil ? nil : TaskFiles.directory)
         try file.write(to: paths.memberFile) { try members(of: chunk, $0) }
         if chunk.hasSeveralMembers {
-            try Files.write(Array("\(chunk.indices.count)".utf8), to: paths.memberCountMark)
+            try Files.write(text: "\(chunk.indices.count)", to: paths.memberCountMark)
         }
         return plan.runningMembers(
             of: chunk, program: program, memberFile: Files.realPath(paths.memberFile))
@@ -48,8 +48,7 @@ struct ChunkStager: Sendable {
 
     /// The program's path without links; if it is unusable, the chunk is left to other nodes.
     private func usableProgram(for plan: ContainerPlan) throws(WorkInputs.Failure) -> String {
-        var status = stat()
-        guard let program, stat(program, &status) == 0 else {
+        guard let program, let status = Files.target(program) else {
             throw .declined(
                 "the node cannot run this chunk because magpie-chunk is missing; install it next "
                     + "to the daemon, and restart the daemon")

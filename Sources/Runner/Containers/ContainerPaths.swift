@@ -32,8 +32,6 @@ struct ContainerPaths: Sendable {
 
     /// Its cgroup once it is made; the kernel is asked, so this also holds without a bundle.
     var group: String { Cgroups.exists(sharedGroup) ? sharedGroup : ownGroup }
-    /// The group above it, that of the node.
-    var parentGroup: String { ownGroup.split(separator: "/").first.map { "/\($0)" } ?? "/" }
     var exitFile: String { "\(exits)/\(id)" }
     /// Where the bundle is while it is removed.
     var removedBundle: String { "\(bundle).removed" }
@@ -83,15 +81,62 @@ struct ContainerPaths: Sendable {
     /// Why the node was about to end the container, if it was.
     var endCause: EndCause? { Files.text(endCauseFile).flatMap { EndCause(rawValue: $0) } }
 
+    /// Keeps why the node ends the container; a program that has ended did so by itself.
+    func note(_ cause: EndCause) {
+        // In one step: an earlier cause is better than half of this one.
+        if !Files.exists(exitFile) { try? Files.replace(endCauseFile, with: cause.rawValue.utf8) }
+    }
+
     /// How many members share the log; `nil` for the log of one program.
     var memberCount: Int? {
-        Files.text(memberCountMark).flatMap { Int($0) }.flatMap {
-            ArraySpec.chunkSizes.contains($0) ? $0 : nil
-        }
+        Files.number(memberCountMark).flatMap { ArraySpec.chunkSizes.contains($0) ? $0 : nil }
     }
 
     /// The signal that asks the program to end: the task's own, its image's, or SIGTERM.
     func stopSignal(chosen: Int32?) -> Int32 {
         chosen ?? Files.text(stopSignalFile).flatMap { SignalName.number($0) } ?? SIGTERM
+    }
+
+    /// The code that the monitor has noted, once the program has exited.
+    var exitCode: Int32? { Files.number(exitFile) }
+
+    /// Whether the program was let go, which it waits for in a container that is made.
+    ///
+    /// A daemon that died between its mark and the runtime's start has started nothing.
+    var wasStarted: Bool {
+        Files.exists(startedMark) && !Files.exists(startGate)
+            && !Files.exists(closedGate)
+    }
+
+    func makeDirectories() throws(RunnerError) {
+        for directory in [rootfs, layer, log] { try Files.makeDirectory(directory, mode: 0o755) }
+    }
+
+    /// Tells whoever reads the log, if there is one, that nobody writes into it any more.
+    func markLogEnded() { try? Files.write([], to: endedMark) }
+
+    // MARK: Processes, whose IDs are used again: none is trusted alone
+
+    /// The container's namespace, if it has not ended.
+    var sandbox: Sandbox? { recordedSandbox.flatMap { $0.isAlive ? $0 : nil } }
+
+    /// The namespace that was made for the container, whatever has become of it.
+    var recordedSandbox: Sandbox? {
+        guard let words = Files.text(sandboxFile)?.split(separator: " "), words.count == 3
+        else { return nil }
+        return Sandbox(words[..<2].joined(separator: " "))
+    }
+
+    /// The container's program, if it still runs in the container's namespace.
+    var program: pid_t? {
+        Files.number(pidFile).flatMap { sandbox?.contains($0) == true ? $0 : nil }
+    }
+
+    /// The monitor, if the process with its ID is really it.
+    var monitor: pid_t? {
+        guard let pid: pid_t = Files.number(monitorPidFile),
+            let line = Files.read("/proc/\(pid)/cmdline")
+        else { return nil }
+        return line.split(separator: 0).contains { $0.elementsEqual("\(id)".utf8) } ? pid : nil
     }
 }

@@ -5,12 +5,8 @@ import Model
 
 /// One thread that waits for container events: an exit file appears, a monitor dies, a log grows.
 final class ContainerWatcher: @unchecked Sendable {
-    /// What the watcher tells, on its own thread.
-    struct Handlers: Sendable {
-        var exitFileAppeared: @Sendable (String) -> Void
-        var monitorDied: @Sendable (ContainerID) -> Void
-        var logChanged: @Sendable (ContainerID) -> Void
-    }
+    /// What the watcher tells of a container.
+    enum Notice { case exitFileAppeared, monitorDied, logChanged }
 
     private let lock = NSLock()
     private let inotify: Int32
@@ -19,10 +15,9 @@ final class ContainerWatcher: @unchecked Sendable {
     private var logWatches: [Int32: ContainerID] = [:]
     private var monitors: [ContainerID: Int32] = [:]
     private var isStopped = false
-    private let handlers: Handlers
+    private var tell: (Notice, ContainerID) -> Void = { _, _ in }
 
-    init(exits: String, handlers: Handlers) throws(RunnerError) {
-        self.handlers = handlers
+    init(exits: String) throws(RunnerError) {
         inotify = inotify_init1(Int32(IN_CLOEXEC | IN_NONBLOCK))
         wake = magpie_eventfd()
         guard inotify >= 0, wake >= 0 else { throw Files.failure("watch", exits) }
@@ -37,8 +32,9 @@ final class ContainerWatcher: @unchecked Sendable {
         close(wake)
     }
 
-    /// Begins to watch on a thread of its own.
-    func start() {
+    /// Begins to watch on a thread of its own; once, before any other call.
+    func start(telling tell: @escaping @Sendable (Notice, ContainerID) -> Void) {
+        self.tell = tell
         let thread = Thread { [self] in loop() }
         thread.name = "magpie-watcher"
         thread.start()
@@ -59,7 +55,7 @@ final class ContainerWatcher: @unchecked Sendable {
             if descriptor >= 0 { monitors[id] = descriptor }
         }
         // Dead already: nobody would tell.
-        if descriptor < 0 { handlers.monitorDied(id) }
+        if descriptor < 0 { tell(.monitorDied, id) }
         rouse()
     }
 
@@ -84,11 +80,8 @@ final class ContainerWatcher: @unchecked Sendable {
                 (isStopped, monitors.sorted { $0.key < $1.key })
             }
             if stopped { break }
-            var descriptors = [
-                pollfd(fd: inotify, events: Int16(POLLIN), revents: 0),
-                pollfd(fd: wake, events: Int16(POLLIN), revents: 0),
-            ]
-            descriptors += watched.map { pollfd(fd: $0.value, events: Int16(POLLIN), revents: 0) }
+            var descriptors = [pollfd(reading: inotify), pollfd(reading: wake)]
+            descriptors += watched.map { pollfd(reading: $0.value) }
             guard poll(&descriptors, nfds_t(descriptors.count), -1) > 0 else { continue }
             if descriptors[1].revents != 0 {
                 var count: UInt64 = 0
@@ -101,7 +94,7 @@ final class ContainerWatcher: @unchecked Sendable {
                 let isOurs = lock.withLock { monitors.removeValue(forKey: monitor.key) != nil }
                 if isOurs {
                     close(monitor.value)
-                    handlers.monitorDied(monitor.key)
+                    tell(.monitorDied, monitor.key)
                 }
             }
         }
@@ -119,9 +112,9 @@ final class ContainerWatcher: @unchecked Sendable {
         var changed: Set<ContainerID> = []
         for (watch, name) in batch.events {
             if watch == exitsWatch {
-                handlers.exitFileAppeared(name)
+                if let id = ContainerID(name) { tell(.exitFileAppeared, id) }
             } else if let id = lock.withLock({ logWatches[watch] }), changed.insert(id).inserted {
-                handlers.logChanged(id)
+                tell(.logChanged, id)
             }
         }
     }

@@ -14,6 +14,8 @@ final class Guard: @unchecked Sendable {
     /// Named by the process that made its socket, so that it is the same however often it is called.
     typealias Life = pid_t
 
+    /// Where the guard is armed, asked to confirm and released, in order.
+    let arming = DispatchQueue(label: "magpie.guard")
     private let program: String
     private let socket: String
     /// One request at a time; held while the guard answers.
@@ -40,7 +42,9 @@ final class Guard: @unchecked Sendable {
 
     /// From now on containers are made under a lease that ends at `deadline`; does not block.
     func want(_ deadline: Instant) {
+        // Whoever is told of the lease may make a container at once; the guard hears of it by then.
         wanted.withLock { $0 = deadline }
+        arming.async { [self] in arm() }
     }
 
     /// Moves the end of all containers that hang on the lease to where it is wanted.
@@ -110,6 +114,9 @@ final class Guard: @unchecked Sendable {
         }
     }
 
+    /// Whether a container that hangs on this life of the guard, if on any, has died with it.
+    func hasLost(_ life: Life?) -> Bool { life != nil && life != current }
+
     /// How often a guard was lost, because it died or was too slow to answer: it has ended what was being
     /// made then.
     var lossCount: Int {
@@ -126,9 +133,11 @@ final class Guard: @unchecked Sendable {
 
     /// Lets go of the guard for good; it goes on for as long as containers hang on it.
     func release() {
-        lock.withLock {
-            isReleased = true
-            hangUp()
+        arming.sync {
+            lock.withLock {
+                isReleased = true
+                hangUp()
+            }
         }
     }
 
@@ -224,10 +233,11 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
     /// Whether a process lives in this namespace.
     func contains(_ process: pid_t) -> Bool { Sandbox.namespace(of: process) == namespace }
 
-    /// The PID namespace's inode; `nil` for a process that is gone, or has begun to end.
-    private static func namespace(of process: pid_t) -> UInt64? {
-        var status = stat()
-        return stat("/proc/\(process)/ns/pid", &status) == 0 ? UInt64(status.st_ino) : nil
+    /// A namespace's inode; `nil` for a process that is gone, or has begun to end.
+    static func namespace(_ kind: String = "pid", of process: some CustomStringConvertible)
+        -> UInt64?
+    {
+        Files.target("/proc/\(process)/ns/\(kind)").map { UInt64($0.st_ino) }
     }
 
     /// Has the kernel kill every process in the namespace; does not wait.
@@ -237,14 +247,11 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
 
     /// Ends every process in the namespace, and waits until none is left; 5 s at most.
     func end() {
-        let descriptor = magpie_pidfd_open(process)
-        guard descriptor >= 0 else { return }
-        defer { close(descriptor) }
-        // Of a first process that has begun to end nobody sees the namespace, but all others go before it.
-        let found = Sandbox.namespace(of: process)
-        guard found == namespace || found == nil else { return }
-        if found != nil { Glibc.kill(process, SIGKILL) }
-        var polled = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
-        while poll(&polled, 1, 5_000) < 0, errno == EINTR {}
+        Spawner.awaitEnd(of: process) {
+            // Of a first process that has begun to end nobody sees the namespace, but all others go before it.
+            let found = Sandbox.namespace(of: process)
+            if found == namespace { Glibc.kill(process, SIGKILL) }
+            return found == namespace || found == nil
+        }
     }
 }

@@ -51,11 +51,9 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
             "the container runtime \(describe(runtimes.first ?? "")) cannot make read-only mounts, "
                 + "so tasks could write to the host's /usr; \(remedy)")
     }
-}
 
-extension ContainerRunner {
     /// Says that an installed crun was passed over for its age; `nil` if none was.
-    package var runtimeNotice: String? {
+    static func notice(for configuration: RunnerConfiguration) -> String? {
         guard configuration.isRunc, let crun = Programs.locate("crun", in: Programs.searchPath),
             let version = RuntimeVersion(of: crun), version.isTooOld
         else { return nil }

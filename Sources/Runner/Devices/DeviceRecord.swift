@@ -15,9 +15,7 @@ struct DeviceRecord: Codable, Sendable {
 
     /// Writes the record in one step.
     func write(to paths: ContainerPaths) throws(RunnerError) {
-        let draft = paths.deviceFile + ".new"
-        try Files.write(Array((try? JSONEncoder().encode(self)) ?? Data()), to: draft)
-        guard rename(draft, paths.deviceFile) == 0 else { throw Files.failure("rename", draft) }
+        try Files.replace(paths.deviceFile, with: (try? JSONEncoder().encode(self)) ?? Data())
     }
 
     /// Reads a container's record; `nil` if it has no devices.

@@ -94,9 +94,6 @@ extension Doctor {
     }
 
     private static func makeFolder(in parent: String) -> String? {
-        var template = Array("\(parent)/.magpie-doctor-XXXXXX".utf8CString)
-        return template.withUnsafeMutableBufferPointer { buffer in
-            buffer.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }
-        }
+        Files.makeUniqueDirectory("\(parent)/.magpie-doctor-")
     }
 }

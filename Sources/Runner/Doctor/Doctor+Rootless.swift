@@ -25,10 +25,8 @@ extension Doctor {
             obstacle: nil, userCount: given.maps.users.count, remedy: given.remedy)
         do {
             let launcher = try Programs.own("magpie-launch")
-            var template = Array("\(existing(directory))/magpie-doctor-XXXXXX".utf8CString)
-            guard mkdtemp(&template) != nil else { throw Files.failure("write to", directory) }
-            let place = String(
-                decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+            guard let place = Files.makeUniqueDirectory("\(existing(directory))/magpie-doctor-")
+            else { throw Files.failure("write to", directory) }
             defer { Files.remove(place) }
             try RootlessUser.probe(launcher, RootlessSetup.arguments(given), in: place)
         } catch {

@@ -30,9 +30,7 @@ final class AttachSession: SessionEndpoint {
         let socket = magpie_connect("/proc/self/fd/\(directory)/attach", 1)
         guard socket >= 0 else {
             throw ContainerFailure(
-                code: 125,
-                message:
-                    "could not connect to the task's input: \(String(cString: strerror(errno)))")
+                "could not connect to the task's input: \(String(cString: strerror(errno)))")
         }
         var ends = SessionPump.Ends()
         ends.input = socket
@@ -47,10 +45,7 @@ final class AttachSession: SessionEndpoint {
 
     func resize(_ size: TerminalSize) {
         guard kind == .terminal else { return }
-        let control = Glibc.open("\(paths.bundle)/ctl", O_WRONLY | O_NONBLOCK | O_CLOEXEC)
-        guard control >= 0 else { return }
-        defer { Glibc.close(control) }
-        let line = Array("1 \(size.rows) \(size.columns)\n".utf8)
-        _ = write(control, line, line.count)
+        let request = "1 \(size.rows) \(size.columns)\n"
+        Files.send(request.utf8, to: "\(paths.bundle)/ctl", flags: O_NONBLOCK)
     }
 }

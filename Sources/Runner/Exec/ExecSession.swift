@@ -14,43 +14,40 @@ final class ExecSession: SessionEndpoint {
     /// How long the runtime may take to start a program.
     private static let startTimeMax: Duration = .seconds(10)
 
-    private let runner: ContainerRunner
+    private let oci: ContainerRuntime
     private let paths: ContainerPaths
     private let program: ExecProgram
     private let number: UInt64
     private var runtime: pid_t?
     private var session: pid_t?
 
-    init(
-        _ runner: ContainerRunner, _ paths: ContainerPaths, _ program: ExecProgram,
-        number: UInt64
-    ) {
-        self.runner = runner
+    init(_ oci: ContainerRuntime, _ paths: ContainerPaths, _ program: ExecProgram, number: UInt64) {
+        self.oci = oci
         self.paths = paths
         self.program = program
         self.number = number
     }
 
     private func file(_ ending: String) -> String {
-        "\(runner.configuration.runDirectory)/calls/\(number).\(ending)"
+        "\(oci.configuration.runDirectory)/calls/\(number).\(ending)"
     }
 
     // MARK: Start
 
     func open() throws(ContainerFailure) -> SessionPump.Ends {
         do {
-            guard let process = runner.program(of: paths) else {
+            guard let process = paths.program else {
                 throw RunnerError("the task is no longer running")
             }
             let specification = try ExecProcessSpec(
                 program, in: paths, beside: process, mark: "\(ExecSession.mark)=\(number)",
-                on: runner.configuration.rootlessUser)
+                on: oci.configuration.rootlessUser)
             try Files.write(Array(specification.json), to: file("json"))
             return try spawn()
         } catch let failure as ContainerFailure {
             throw failure
         } catch {
-            throw ContainerFailure(code: 125, message: "\(error)")
+            throw ContainerFailure("\(error)")
         }
     }
 
@@ -59,7 +56,7 @@ final class ExecSession: SessionEndpoint {
         var theirs: [Int32] = []
         defer { for descriptor in theirs { Glibc.close(descriptor) } }
         var arguments =
-            runner.runtimeOptions + ["--log", file("log"), "exec"]
+            oci.options + ["--log", file("log"), "exec"]
             + ["--process", file("json"), "--pid-file", file("pid")]
         guard program.terminal == nil else {
             arguments += ["--console-socket", file("sock"), "\(paths.id)"]
@@ -92,7 +89,7 @@ final class ExecSession: SessionEndpoint {
 
     private func spawnWithTerminal(_ arguments: [String]) throws(RunnerError) -> SessionPump.Ends {
         // runc hands a terminal over only when it does not wait for the program's end.
-        guard !runner.configuration.isRunc else {
+        guard !oci.configuration.isRunc else {
             throw RunnerError(
                 "exec with a terminal is not supported on this task's node, which uses runc; omit "
                     + "-t, or start its daemon with crun (--runtime)")
@@ -123,15 +120,14 @@ final class ExecSession: SessionEndpoint {
         _ arguments: [String], _ input: Int32, _ output: Int32, _ errors: Int32
     ) throws(RunnerError) -> Int32 {
         let process = try Spawner.spawn(
-            runner.configuration.launcher,
-            runner.priorityOptions + ["--here", runner.configuration.runtime] + arguments,
-            directory: nil, input: input, output: output, errors: errors, inherited: -1,
-            environment: [])
+            oci.configuration.launcher,
+            oci.priorityOptions + ["--here", oci.configuration.runtime] + arguments,
+            input: input, output: output, errors: errors)
         runtime = process
         let witness = magpie_pidfd_open(process)
         guard witness >= 0 else {
             Glibc.kill(process, SIGKILL)
-            throw Files.failure("watch", runner.configuration.runtime)
+            throw Files.failure("watch", oci.configuration.runtime)
         }
         return witness
     }
@@ -145,7 +141,7 @@ final class ExecSession: SessionEndpoint {
         endProcesses()
         if !Files.exists(file("pid")), code != 0 {
             let message = Files.text(file("log")) ?? "it exited with code \(code)"
-            return .failed(ContainerRunner.runtimeFailure(message, "start the program in"))
+            return .failed(ContainerRuntime.failure(message, "start the program in"))
         }
         return .exited(code)
     }
@@ -165,7 +161,7 @@ final class ExecSession: SessionEndpoint {
         }
         for ending in ["json", "pid", "log", "sock", "err"] { Files.remove(file(ending)) }
         // What runc leaves when it is killed while it writes the process ID.
-        Files.remove("\(runner.configuration.runDirectory)/calls/.\(number).pid")
+        Files.remove("\(oci.configuration.runDirectory)/calls/.\(number).pid")
     }
 
     func resize(_ size: TerminalSize) {
@@ -181,12 +177,12 @@ final class ExecSession: SessionEndpoint {
 
     /// Ends the program and what it has started.
     private func endProcesses() {
-        let leader = Files.text(file("pid")).flatMap { pid_t($0) }
-        if session == nil, let leader, runner.sandbox(of: paths)?.contains(leader) == true {
+        let leader = Files.number(file("pid")) as pid_t?
+        if session == nil, let leader, paths.sandbox?.contains(leader) == true {
             session = ContainerProcess(leader)?.session
         }
         let mark = "\(ExecSession.mark)=\(number)"
-        runner.endProcesses(of: paths) { [session] process in
+        oci.processes.end(of: paths) { [session] process in
             process.id == leader || process.session == session || process.hasSetting(mark)
         }
     }
@@ -196,26 +192,25 @@ final class ExecSession: SessionEndpoint {
 struct ContainerProcess {
     let id: pid_t
     let session: pid_t
-    private let isZombie: Bool
+    /// Whether it can still do something.
+    let isAlive: Bool
 
     init?(_ id: pid_t) {
         // What follows the name in parentheses: state, parent, group, session.
-        guard let text = Files.text("/proc/\(id)/stat"), let name = text.lastIndex(of: ")")
-        else { return nil }
-        let fields = text[text.index(after: name)...].split(separator: " ")
+        let fields = ProcessUsage.fields(of: Files.text("/proc/\(id)/stat") ?? "")
         guard fields.count > 3, let session = pid_t(fields[3]) else { return nil }
         self.id = id
         self.session = session
-        isZombie = fields[0] == "Z"
+        isAlive = fields[0] != "Z"
     }
 
-    /// Whether it can still do something.
-    var isAlive: Bool { !isZombie }
+    private var settings: [ArraySlice<UInt8>] {
+        Files.read("/proc/\(id)/environ")?.split(separator: 0) ?? []
+    }
 
     /// Whether its environment began with this setting somewhere in it.
     func hasSetting(_ setting: String) -> Bool {
-        let settings = Files.read("/proc/\(id)/environ")?.split(separator: 0) ?? []
-        return settings.contains { $0.elementsEqual(setting.utf8) }
+        settings.contains { $0.elementsEqual(setting.utf8) }
     }
 
     /// Whether it shows no environment: as one does that has none, or is just being replaced.
@@ -223,30 +218,6 @@ struct ContainerProcess {
 
     /// Whether it belongs to any exec session.
     var isOfExecSession: Bool {
-        let settings = Files.read("/proc/\(id)/environ")?.split(separator: 0) ?? []
-        return settings.contains { $0.starts(with: "\(ExecSession.mark)=".utf8) }
-    }
-}
-
-extension ContainerRunner {
-    /// How often a container is searched for processes that are to end.
-    private static let endRoundsMax = 200
-    /// How often it is looked whether a process without an environment has one now.
-    private static let namelessRoundsMax = 25
-
-    /// Ends those processes of a container of which this is true, until there are none.
-    func endProcesses(of paths: ContainerPaths, where isMeant: (ContainerProcess) -> Bool) {
-        for round in 0..<ContainerRunner.endRoundsMax {
-            let living = processes(of: paths).compactMap { ContainerProcess($0) }.filter(\.isAlive)
-            let found = living.filter(isMeant)
-            let mayBeMissed =
-                round < ContainerRunner.namelessRoundsMax && living.contains(where: \.isNameless)
-            if found.isEmpty, !mayBeMissed { return }
-            let sandbox = sandbox(of: paths)
-            for process in found where sandbox?.contains(process.id) == true {
-                Glibc.kill(process.id, SIGKILL)
-            }
-            usleep(1_000)
-        }
+        settings.contains { $0.starts(with: "\(ExecSession.mark)=".utf8) }
     }
 }

@@ -255,14 +255,13 @@ final class SessionPump: @unchecked Sendable {
     private func turn() {
         let (hasInput, hasRoom) = lock.withLock { (!input.waiting.isEmpty, output.room > 0) }
         var polled = [
-            pollfd(fd: wake, events: Int16(POLLIN), revents: 0),
-            pollfd(fd: ends.witness, events: Int16(POLLIN), revents: 0),
+            pollfd(reading: wake),
+            pollfd(reading: ends.witness),
             pollfd(fd: hasInput ? ends.input : -1, events: Int16(POLLOUT), revents: 0),
         ]
         polled += ends.outputs.map { end in
             let isRead = hasRoom || end.stream == nil
-            return pollfd(
-                fd: isRead ? end.descriptor : -1, events: Int16(POLLIN), revents: 0)
+            return pollfd(reading: isRead ? end.descriptor : -1)
         }
         let ready = poll(&polled, nfds_t(polled.count), sleepMilliseconds)
         if polled[0].revents != 0 {

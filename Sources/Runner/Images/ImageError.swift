@@ -9,8 +9,6 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
         /// The code as it may be shown to programs.
         package let description: String
 
-        /// A name or reference breaks the grammar.
-        package static let invalidName = Code("invalid_name")
         /// There is no such image, blob, file or directory.
         package static let notFound = Code("not_found")
         /// The input is not what an image can be made of.

@@ -20,7 +20,7 @@ struct ImageTools: Sendable {
         let descriptor = magpie_pidfd_open(id)
         defer { if descriptor >= 0 { close(descriptor) } }
         let left = max(.zero, deadline - .now)
-        var polled = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+        var polled = pollfd(reading: descriptor)
         let milliseconds = Int32(clamping: Int64(left / .milliseconds(1)) + 1)
         let hasEnded = descriptor < 0 || poll(&polled, 1, milliseconds) > 0
         if !hasEnded { kill(id) }

@@ -44,8 +44,8 @@ package final class LogCopyStore: @unchecked Sendable {
         self.sizeBytesMax = sizeBytesMax
         var found: [(id: ContainerID, size: Int, changed: Int)] = []
         for name in Files.names(in: directory) {
-            var status = stat()
-            guard let id = ContainerID(name), stat("\(directory)/\(name)", &status) == 0 else {
+            guard let id = ContainerID(name), let status = Files.target("\(directory)/\(name)")
+            else {
                 Files.remove("\(directory)/\(name)")
                 continue
             }
@@ -95,14 +95,15 @@ package final class LogCopyStore: @unchecked Sendable {
         let isFollowing = known != nil && known?.next == chunk.begin
         let size = known?.sizeBytes ?? 0
         if isFollowing, size + record.count <= 2 * LogCopyStore.copySizeBytesMax {
-            guard appendBytes(record, to: path(id)) else { return forget(id) }
+            guard Files.send(record, to: path(id), flags: O_APPEND) == 0 else { return forget(id) }
             settle(id, size + record.count, chunk.next)
         } else {
             var copy = LogCopy(excerpts: known == nil ? [] : load(id))
             copy.append(chunk)
             copy.shorten(to: LogCopyStore.copySizeBytesMax)
             let bytes = copy.excerpts.flatMap(LogCopyStore.record)
-            guard replace(path(id), bytes) else { return forget(id) }
+            try? Files.makeDirectory(directory)
+            guard (try? Files.replace(path(id), with: bytes)) != nil else { return forget(id) }
             settle(id, bytes.count, chunk.next)
         }
         makeRoom(for: id)
@@ -135,23 +136,6 @@ package final class LogCopyStore: @unchecked Sendable {
             sizeBytes -= copy.roomBytes
             Files.remove(path(id))
         }
-    }
-
-    private func appendBytes(_ bytes: [UInt8], to path: String) -> Bool {
-        let descriptor = open(path, O_WRONLY | O_APPEND | O_CLOEXEC)
-        guard descriptor >= 0 else { return false }
-        defer { close(descriptor) }
-        return write(descriptor, bytes, bytes.count) == bytes.count
-    }
-
-    private func replace(_ path: String, _ bytes: [UInt8]) -> Bool {
-        do {
-            try Files.makeDirectory(directory)
-            try Files.write(bytes, to: path + ".new")
-        } catch {
-            return false
-        }
-        return rename(path + ".new", path) == 0
     }
 
     static func record(_ chunk: LogChunk) -> [UInt8] {

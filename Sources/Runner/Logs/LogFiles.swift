@@ -25,7 +25,7 @@ struct LogFolder: LogFiles {
 
     var names: [String] { Files.names(in: directory) }
 
-    func size(of name: String) -> UInt64? { LogReader.size(of: "\(directory)/\(name)") }
+    func size(of name: String) -> UInt64? { Files.size("\(directory)/\(name)") }
 
     func open(_ name: String) -> (any LogFile)? {
         let descriptor = Glibc.open("\(directory)/\(name)", O_RDONLY | O_CLOEXEC)

@@ -27,7 +27,7 @@ final class LogPacker: Sendable {
         defer { packing.withLock { _ = $0.remove(paths.id) } }
         settle()
         guard let tree = try? pack(paths.log) else { return nil }
-        try? Files.write(Array(tree.digest.hex.utf8), to: paths.storedLogMark)
+        try? Files.write(text: tree.digest.hex, to: paths.storedLogMark)
         return tree
     }
 

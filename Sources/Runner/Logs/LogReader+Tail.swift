@@ -1,4 +1,3 @@
-import Glibc
 import Model
 
 /// Where the end of a log begins: so many lines, or so many bytes, before it ends.
@@ -40,12 +39,6 @@ extension LogReader {
             oldest = LogCursor(segment: segment, offset: 0)
         }
         return oldest
-    }
-
-    /// The size of a file; `nil` when it is not there.
-    static func size(of path: String) -> UInt64? {
-        var status = stat()
-        return stat(path, &status) == 0 ? UInt64(status.st_size) : nil
     }
 
     private func recordBegin(in name: String, notBefore offset: UInt64) -> UInt64 {

@@ -58,8 +58,7 @@ final class LogReserves: Sendable {
     func renew(_ paths: ContainerPaths) -> Bool {
         guard var log = logs.withLock({ $0[paths.id] }) else { return false }
         let path = "\(paths.log)/log"
-        var status = stat()
-        guard stat(path, &status) == 0 else { return log.hasUnmarkedGap }
+        guard var status = Files.target(path) else { return log.hasUnmarkedGap }
         let size = UInt64(status.st_size)
         if log.inode != UInt64(status.st_ino) { log.reservedEnd = 0 }
         log.inode = UInt64(status.st_ino)
@@ -81,8 +80,8 @@ final class LogReserves: Sendable {
 
     /// Whether a log whose program has ended is within its reserve, and never lost output.
     func isWhole(_ paths: ContainerPaths) -> Bool {
-        var status = stat()
-        guard let log = logs.withLock({ $0[paths.id] }), stat("\(paths.log)/log", &status) == 0
+        guard let log = logs.withLock({ $0[paths.id] }),
+            let status = Files.target("\(paths.log)/log")
         else { return false }
         return !log.hadGap && !log.isExposed && log.inode == UInt64(status.st_ino)
             && UInt64(status.st_size) + LogReserves.writeSizeBytesMax <= log.reservedEnd
@@ -90,8 +89,8 @@ final class LogReserves: Sendable {
 
     /// Frees the reserve of a segment that nobody writes any more.
     static func release(_ path: String) {
-        var status = stat()
-        guard stat(path, &status) == 0, status.st_blocks * 512 > status.st_size + 8_192 else {
+        guard let status = Files.target(path), status.st_blocks * 512 > status.st_size + 8_192
+        else {
             return
         }
         truncate(path, status.st_size)

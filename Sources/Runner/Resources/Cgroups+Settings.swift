@@ -1,5 +1,3 @@
-import Glibc
-
 /// The settings of the cgroups above containers, which no runtime manages.
 extension Cgroups {
     /// The scheduler's period, in microseconds.
@@ -12,13 +10,12 @@ extension Cgroups {
 
     /// A group's CPU weight, in the unit of this cgroup version.
     func cpuWeight(of group: String) -> UInt64? {
-        text(group, "cpu", v1: "cpu.shares", v2: "cpu.weight").flatMap { UInt64($0) }
+        number(group, "cpu", v1: "cpu.shares", v2: "cpu.weight")
     }
 
     /// All memory of a group, cache included, in bytes.
     func chargedMemory(of group: String) -> UInt64? {
-        text(group, "memory", v1: "memory.usage_in_bytes", v2: "memory.current")
-            .flatMap { UInt64($0) }
+        number(group, "memory", v1: "memory.usage_in_bytes", v2: "memory.current")
     }
 
     /// The memory of a group that the kernel cannot reclaim by dropping cache, in bytes.
@@ -39,7 +36,7 @@ extension Cgroups {
 
     /// How many processes and threads a group has.
     func processCount(of group: String) -> UInt64? {
-        text(group, "pids", v1: "pids.current", v2: "pids.current").flatMap { UInt64($0) }
+        number(group, "pids", v1: "pids.current", v2: "pids.current")
     }
 
     func setPidsLimit(_ count: UInt64, of group: String) {
@@ -86,10 +83,6 @@ extension Cgroups {
     private func set(
         _ group: String, _ controller: String, _ name: String, to text: String
     ) -> Int32 {
-        let hierarchy = isUnified ? Cgroups.root : "\(Cgroups.root)/\(controller)"
-        let file = open("\(hierarchy)\(group)/\(name)", O_WRONLY | O_CLOEXEC)
-        guard file >= 0 else { return errno }
-        defer { close(file) }
-        return Glibc.write(file, text, text.utf8.count) < 0 ? errno : 0
+        Files.send(text.utf8, to: file(group, controller, v1: name, v2: name))
     }
 }

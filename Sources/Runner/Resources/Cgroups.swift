@@ -37,29 +37,33 @@ struct Cgroups: Sendable {
     /// Whether this machine swaps at all.
     var isSwapping: Bool { (Files.text("/proc/swaps") ?? "").split(separator: "\n").count > 1 }
 
-    /// The content of a group's file, in the v1 hierarchy of `controller` or the unified one.
+    /// A group's file, in the v1 hierarchy of `controller` or the unified one.
+    func file(_ group: String, _ controller: String, v1: String, v2: String) -> String {
+        isUnified ? "\(Cgroups.root)\(group)/\(v2)" : "\(Cgroups.root)/\(controller)\(group)/\(v1)"
+    }
+
     func text(_ group: String, _ controller: String, v1: String, v2: String) -> String? {
-        Files.text(
-            isUnified
-                ? "\(Cgroups.root)\(group)/\(v2)" : "\(Cgroups.root)/\(controller)\(group)/\(v1)")
+        Files.text(file(group, controller, v1: v1, v2: v2))
+    }
+
+    func number(_ group: String, _ controller: String, v1: String, v2: String) -> UInt64? {
+        Files.number(file(group, controller, v1: v1, v2: v2))
     }
 
     // MARK: Limits as the kernel enforces them
 
     /// The memory limit that the kernel enforces for a group; `nil` when there is none.
     func memoryLimit(of group: String) -> UInt64? {
-        text(group, "memory", v1: "memory.limit_in_bytes", v2: "memory.max").flatMap { UInt64($0) }
+        number(group, "memory", v1: "memory.limit_in_bytes", v2: "memory.max")
     }
 
     /// How much memory and swap together a group may have; `nil` when there is no limit.
     func memoryAndSwapLimit(of group: String) -> UInt64? {
         guard isUnified else {
-            return text(group, "memory", v1: "memory.memsw.limit_in_bytes", v2: "")
-                .flatMap { UInt64($0) }
+            return number(group, "memory", v1: "memory.memsw.limit_in_bytes", v2: "")
         }
         // On v2 swap is counted by itself.
-        guard
-            let swap = text(group, "memory", v1: "", v2: "memory.swap.max").flatMap({ UInt64($0) }),
+        guard let swap = number(group, "memory", v1: "", v2: "memory.swap.max"),
             let memory = memoryLimit(of: group)
         else { return nil }
         return memory.addingReportingOverflow(swap).partialValue
@@ -67,7 +71,7 @@ struct Cgroups: Sendable {
 
     /// The limit of processes that the kernel enforces for a group; `nil` when there is none.
     func pidsLimit(of group: String) -> UInt64? {
-        text(group, "pids", v1: "pids.max", v2: "pids.max").flatMap { UInt64($0) }
+        number(group, "pids", v1: "pids.max", v2: "pids.max")
     }
 
     /// Thousandths of a core that the kernel gives a group at most; `nil` when there is no limit.
@@ -79,7 +83,7 @@ struct Cgroups: Sendable {
             }
         } else {
             numbers = ["cpu.cfs_quota_us", "cpu.cfs_period_us"].map {
-                text(group, "cpu", v1: $0, v2: "").flatMap { UInt64($0) }
+                number(group, "cpu", v1: $0, v2: "")
             }
         }
         guard numbers.count == 2, let quota = numbers[0], let period = numbers[1], period > 0
@@ -92,10 +96,10 @@ struct Cgroups: Sendable {
     /// What the processes of a group use and have used; `nil` when there is no such group.
     func sample(of group: String) -> UsageSample? {
         guard let cpu = cpuMicroseconds(of: group) else { return nil }
-        let peak = text(group, "memory", v1: "memory.max_usage_in_bytes", v2: "memory.peak")
+        let peak = number(group, "memory", v1: "memory.max_usage_in_bytes", v2: "memory.peak")
         let (read, written) = bytesMoved(by: group)
         let usage = ResourceUsage(
-            cpuMicroseconds: cpu, memoryPeakBytes: peak.flatMap { UInt64($0) } ?? 0,
+            cpuMicroseconds: cpu, memoryPeakBytes: peak ?? 0,
             readBytes: read, writtenBytes: written)
         return UsageSample(
             usage: usage, memoryBytes: chargedMemory(of: group) ?? 0,
@@ -110,8 +114,7 @@ struct Cgroups: Sendable {
 
     func cpuMicroseconds(of group: String) -> UInt64? {
         guard isUnified else {
-            return text(group, "cpuacct", v1: "cpuacct.usage", v2: "")
-                .flatMap { UInt64($0) }.map { $0 / 1_000 }
+            return number(group, "cpuacct", v1: "cpuacct.usage", v2: "").map { $0 / 1_000 }
         }
         return text(group, "cpu", v1: "", v2: "cpu.stat").flatMap {
             Cgroups.number("usage_usec", in: $0)
@@ -180,7 +183,7 @@ struct Cgroups: Sendable {
             : ("\(Cgroups.root)/freezer\(group)/freezer.state", "THAWED")
         guard let state = Files.text(path), state != word else { return }
         for process in processes(in: group) where belongs(process) { Glibc.kill(process, SIGKILL) }
-        Files.overwrite(path, word)
+        Files.send(word.utf8, to: path)
     }
 
     /// Removes the empty directories of a group in every hierarchy, with groups that were made in it.
@@ -203,16 +206,5 @@ struct Cgroups: Sendable {
             _ = removeTree("\(directory)/\(name)", depth: depth + 1)
         }
         return rmdir(directory) == 0
-    }
-}
-
-extension Files {
-    /// Writes to a file that is there, such as one of the kernel's; nothing happens when it is not.
-    static func overwrite(_ path: String, _ text: String) {
-        let descriptor = open(path, O_WRONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return }
-        defer { close(descriptor) }
-        let bytes = Array(text.utf8)
-        _ = Glibc.write(descriptor, bytes, bytes.count)
     }
 }

@@ -51,11 +51,28 @@ struct DiskQuota: Sendable {
         throw RunnerError("could not set a disk quota on \(layer): no project ID is free")
     }
 
+    /// Sets the disk limit on the layer while that is empty, since what is made in it inherits the limit.
+    func limitLayer(_ spec: TaskSpec, _ paths: ContainerPaths) throws(ContainerFailure) {
+        guard let bytes = spec.options.diskBytes, isEnforced || !spec.options.isBestEffort
+        else { return }
+        do {
+            let project = try limit(paths.layer, to: bytes, id: paths.id)
+            try Files.write(text: "\(project)", to: paths.projectFile)
+        } catch {
+            throw ContainerFailure("\(error)")
+        }
+    }
+
     /// The limit of a project in bytes; 0 when it has none and nothing counts for it.
     func limit(of project: UInt32) -> Int64 { magpie_project_limit(directory, project) }
 
     /// Gives a project's number back.
     func lift(_ project: UInt32) {
         _ = magpie_limit_project(directory, project, 0)
+    }
+
+    /// Gives the number of a layer's project back; for whoever removes the layer, which names it.
+    func lift(of paths: ContainerPaths) {
+        if let project: UInt32 = Files.number(paths.projectFile) { lift(project) }
     }
 }

@@ -74,15 +74,13 @@ final class DiskSurvey {
 
     /// Adds the deleted files that a process has open or mapped; returns how much work that was.
     private func addDeleted(of process: pid_t) -> Int {
-        var layer = stat()
-        guard stat(paths.layer, &layer) == 0 else { return 1 }
+        guard let layer = Files.target(paths.layer) else { return 1 }
         let links = ["fd", "map_files"].flatMap { kind in
             Files.names(in: "/proc/\(process)/\(kind)").map { "/proc/\(process)/\(kind)/\($0)" }
         }
         // The name first: asking a network volume that is down for more would hang.
         for link in links where Files.linkTarget(link)?.hasSuffix(" (deleted)") == true {
-            var status = stat()
-            guard stat(link, &status) == 0, status.st_nlink == 0,
+            guard let status = Files.target(link), status.st_nlink == 0,
                 status.st_dev == layer.st_dev || magpie_is_on_overlay(link) != 0,
                 deleted.insert([UInt64(status.st_dev), UInt64(status.st_ino)]).inserted
             else { continue }

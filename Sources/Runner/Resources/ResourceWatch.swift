@@ -7,15 +7,6 @@ import Synchronization
 /// A task can use any of them up in milliseconds, so this cannot wait for the core. The core hears
 /// the cause with the container's end, and decides what becomes of the task.
 final class ResourceWatch: Sendable {
-    /// What the watch needs of its runner; called on any thread.
-    struct Handlers: Sendable {
-        var processes: @Sendable (ContainerPaths) -> [pid_t]
-        /// Kills a container at once, and keeps the cause for a later daemon.
-        var kill: @Sendable (ContainerID, EndCause) -> Void
-        /// Ends the member that a chunk runs, for lack of memory.
-        var killMember: @Sendable (ContainerID) -> Void
-    }
-
     /// Why a container was killed.
     struct Verdict {
         var cause: EndCause
@@ -29,26 +20,24 @@ final class ResourceWatch: Sendable {
     private let memory: MemoryWatch
     private let disk: DiskWatch
     private let pool: TaskPool
-    private let hasGroups: Bool
-    private let handlers: Handlers
+    private let configuration: RunnerConfiguration
+    private let containers: ContainerProcesses
     private let memoryPatrol = Patrol<ContainerPaths>()
     private let diskPatrol = Patrol<DiskWatch.Writer>()
     private let processPatrol = Patrol<ContainerPaths>()
     private let verdicts = Mutex<[ContainerID: Verdict]>([:])
 
     /// Starts watching; `nil` for a node without bounds of its own.
-    init?(
-        _ configuration: RunnerConfiguration, _ cgroups: Cgroups, _ pool: TaskPool,
-        handlers: Handlers
-    ) {
+    init?(_ configuration: RunnerConfiguration, _ containers: ContainerProcesses, _ pool: TaskPool)
+    {
         guard let capacity = configuration.capacity else { return nil }
         self.pool = pool
-        self.handlers = handlers
-        hasGroups = cgroups.isUsable
-        processes = ProcessWatch(configuration, cgroups)
-        memory = MemoryWatch(pool, cgroups, capacityBytes: capacity.memoryBytes)
+        self.configuration = configuration
+        self.containers = containers
+        processes = ProcessWatch(configuration, containers.cgroups)
+        memory = MemoryWatch(pool, containers.cgroups, capacityBytes: capacity.memoryBytes)
         disk = DiskWatch(
-            directory: "\(configuration.dataDirectory)/layers", processes: handlers.processes)
+            directory: "\(configuration.dataDirectory)/layers", processes: containers.all)
         memoryPatrol.start("magpie-memory") { [self] in checkMemory($0) }
         diskPatrol.start("magpie-disk") { [self] in checkDisk($0) }
         processPatrol.start("magpie-pids") { [self] in checkProcesses($0) }
@@ -65,7 +54,7 @@ final class ResourceWatch: Sendable {
     func begin(_ paths: ContainerPaths, isAdopted: Bool = false) {
         diskPatrol.add(
             paths.id, DiskWatch.Writer(paths: paths, spaceAtStart: isAdopted ? nil : disk.space))
-        guard hasGroups else { return }
+        guard containers.cgroups.isUsable else { return }
         processPatrol.add(paths.id, paths)
         if pool.isShared(paths.id) { memoryPatrol.add(paths.id, paths) }
     }
@@ -93,7 +82,10 @@ final class ResourceWatch: Sendable {
         let (victim, next) = memory.check(tasks)
         guard let victim else { return next }
         if victim.isMemberOnly {
-            handlers.killMember(victim.id)
+            // `magpie-chunk` takes this signal for the order, if it is queued.
+            if let program = ContainerPaths(victim.id, configuration).program {
+                sigqueue(program, SIGURG, sigval(sival_int: 0))
+            }
         } else {
             kill(victim.id, Verdict(cause: victim.cause, memoryBytes: victim.usedBytes))
         }
@@ -118,7 +110,9 @@ final class ResourceWatch: Sendable {
             $0[id] = verdict
             return true
         }
-        if isFirst { handlers.kill(id, verdict.cause) }
+        if isFirst {
+            containers.killAtOnce(ContainerPaths(id, configuration), because: verdict.cause)
+        }
     }
 
     /// Returns whether the container was watched.

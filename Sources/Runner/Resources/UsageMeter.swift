@@ -1,8 +1,8 @@
 import Foundation
 import Glibc
-package import Model
+import Model
 
-/// Turns the running containers' CPU counters into rates.
+/// Measures the running containers, and turns their CPU counters into rates.
 final class UsageMeter: @unchecked Sendable {
     /// A container's counters at one moment.
     struct Reading {
@@ -13,6 +13,8 @@ final class UsageMeter: @unchecked Sendable {
 
     private let lock = NSLock()
     private var previous: [ContainerID: (time: ContinuousClock.Instant, cpu: UInt64)] = [:]
+    /// Taken while all containers are measured, so that a slow measurement does not pile up.
+    private let measuring = DispatchSemaphore(value: 1)
 
     /// A rate is taken over at least this long, so that a program's start-up does not count as load.
     private static let windowMin: Duration = .seconds(1)
@@ -39,49 +41,45 @@ final class UsageMeter: @unchecked Sendable {
             container: container,
             resources: Resources(cpuMillis: millis ?? 0, memoryBytes: reading.memoryBytes))
     }
-}
 
-extension ContainerRunner {
-    /// Measures all running containers on a thread of its own; calls `handler` only if any runs.
-    package func measureAll(_ handler: @escaping @Sendable ([MeasuredUse]) -> Void) {
-        let running = lock.withLock { entries.filter { $1.isStarted && !$1.hasEnded }.keys }
-        guard !running.isEmpty, measuring.wait(timeout: .now()) == .success else { return }
-        let containers = running.sorted().map { ContainerPaths($0, configuration) }
-        pool.async { [self] in
+    /// Measures containers on `queue`, unless there are none or the last measurement still goes on.
+    func measure(
+        _ containers: [ContainerPaths], by cgroups: Cgroups, on queue: DispatchQueue,
+        _ handler: @escaping @Sendable ([MeasuredUse]) -> Void
+    ) {
+        guard !containers.isEmpty, measuring.wait(timeout: .now()) == .success else { return }
+        queue.async { [self] in
             let readings =
-                cgroups.isUsable ? containers.map(reading(of:)) : readingsByProcess(containers)
-            let uses = zip(containers, readings).map { meter.use(of: $0.id, $1, at: .now) }
-            // One that was removed meanwhile is not to be remembered.
-            for paths in containers where entry(paths.id) == nil { meter.end(paths.id) }
+                cgroups.isUsable
+                ? containers.map { reading(of: $0.group, cgroups) } : readingsByProcess(containers)
+            let uses = zip(containers, readings).map { use(of: $0.id, $1, at: .now) }
             measuring.signal()
             handler(uses)
         }
     }
 
-    private func reading(of paths: ContainerPaths) -> UsageMeter.Reading {
-        let group = paths.group
-        return UsageMeter.Reading(
+    private func reading(of group: String, _ cgroups: Cgroups) -> Reading {
+        Reading(
             cpuMicroseconds: cgroups.cpuMicroseconds(of: group) ?? 0,
             memoryBytes: cgroups.workingMemory(of: group) ?? 0)
     }
 
     /// Without cgroups: one pass over all processes, summed by PID namespace.
-    private func readingsByProcess(_ containers: [ContainerPaths]) -> [UsageMeter.Reading] {
-        let namespaces = containers.map { recordedSandbox(of: $0)?.namespace ?? 0 }
-        var sums = Dictionary(namespaces.map { ($0, UsageMeter.Reading()) }) { first, _ in first }
+    private func readingsByProcess(_ containers: [ContainerPaths]) -> [Reading] {
+        let namespaces = containers.map { $0.recordedSandbox?.namespace ?? 0 }
+        var sums = Dictionary(namespaces.map { ($0, Reading()) }) { first, _ in first }
         let page = UInt64(sysconf(Int32(_SC_PAGESIZE)))
         for process in Files.names(in: "/proc").compactMap({ pid_t($0) }) {
-            var status = stat()
-            guard stat("/proc/\(process)/ns/pid", &status) == 0,
-                var sum = sums[UInt64(status.st_ino)], let usage = ProcessUsage(process)
+            guard let namespace = Sandbox.namespace(of: process), var sum = sums[namespace],
+                let usage = ProcessUsage(process)
             else { continue }
             // Source: proc_pid_statm(5); resident pages, then those of them that files back.
             let pages = (Files.text("/proc/\(process)/statm") ?? "").split(separator: " ")
                 .compactMap { UInt64($0) }
             sum.cpuMicroseconds &+= usage.cpuMicroseconds
             if pages.count > 2 { sum.memoryBytes &+= (pages[1] - min(pages[1], pages[2])) * page }
-            sums[UInt64(status.st_ino)] = sum
+            sums[namespace] = sum
         }
-        return namespaces.map { sums[$0] ?? UsageMeter.Reading() }
+        return namespaces.map { sums[$0] ?? Reading() }
     }
 }

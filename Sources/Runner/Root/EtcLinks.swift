@@ -42,22 +42,13 @@ struct EtcLinks {
     private mutating func search(_ directory: [String]) {
         directoryCount += 1
         let path = host + Files.path(directory)
-        guard directoryCount <= EtcLinks.directoriesMax, let handle = opendir(path) else {
-            return
-        }
-        defer { closedir(handle) }
-        while let entry = readdir(handle) {
-            let kind = Int(entry.pointee.d_type)
-            guard kind != DT_REG else { continue }
-            let name = withUnsafePointer(to: &entry.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
+        guard directoryCount <= EtcLinks.directoriesMax else { return }
+        _ = Files.forEachEntry(in: path) { name, kind in
+            guard kind != DT_REG else { return }
             if kind != DT_DIR, let link = Files.linkTarget("\(path)/\(name)") {
                 let target = Files.components(ofLink: link, in: directory)
                 if target.count > 1, target[0] == "etc" { targets.append(Files.path(target)) }
-            } else if name != ".", name != "..", directory.count < EtcLinks.depthMax,
-                !EtcLinks.skipped.contains(name)
-            {
+            } else if directory.count < EtcLinks.depthMax, !EtcLinks.skipped.contains(name) {
                 search(directory + [name])
             }
         }

@@ -99,7 +99,7 @@ package struct RootlessUser: Hashable, Sendable {
     /// A bundle whose removal was cut short is no container, and a zombie, which has its namespace until
     /// it is reaped, does not run: for their sake nobody keeps users that are his no more.
     static func joining(_ run: String) -> [String] {
-        guard let inode = Files.text(mark(in: run)).flatMap({ UInt64($0) }) else { return [] }
+        guard let inode: UInt64 = Files.number(mark(in: run)) else { return [] }
         for name in Files.names(in: "\(run)/bundles")
         where ContainerID(name) != nil && !Files.exists("\(run)/exits/\(name)") {
             for file in ["sandbox", "conmon.pid"] {
@@ -107,8 +107,7 @@ package struct RootlessUser: Hashable, Sendable {
                 guard let process = text.split(separator: " ").first.flatMap({ pid_t($0) }),
                     ProcessUsage(process) != nil
                 else { continue }
-                var status = stat()
-                if stat("/proc/\(process)/ns/user", &status) == 0, UInt64(status.st_ino) == inode {
+                if Sandbox.namespace("user", of: process) == inode {
                     return ["--join", "\(process)", "\(inode)"]
                 }
             }
@@ -118,10 +117,9 @@ package struct RootlessUser: Hashable, Sendable {
 
     /// Notes in which namespace the node's containers will be.
     static func leaveMark(in run: String) throws(RunnerError) {
-        var status = stat()
-        guard stat("/proc/self/ns/user", &status) == 0 else {
+        guard let inode = Sandbox.namespace("user", of: "self") else {
             throw Files.failure("stat", "/proc/self/ns/user")
         }
-        try Files.write(Array("\(status.st_ino)".utf8), to: mark(in: run))
+        try Files.write(text: "\(inode)", to: mark(in: run))
     }
 }

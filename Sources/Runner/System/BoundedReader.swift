@@ -27,39 +27,27 @@ struct BoundedReader {
     }
 
     /// Reads until the other end is closed.
-    mutating func drain() -> Outcome {
-        var buffer = [UInt8](repeating: 0, count: 4_096)
-        while bytes.count < BoundedReader.sizeBytesMax {
-            guard waitForInput() else { return .cut(bytes) }
-            let count = read(descriptor, &buffer, buffer.count)
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { break }
-            bytes += buffer[..<count]
-        }
-        return bytes.count < BoundedReader.sizeBytesMax ? .ended(bytes) : .cut(bytes)
-    }
+    mutating func drain() -> Outcome { read(stepSizeBytes: 4_096, until: nil) }
 
     /// Reads up to the first line's end, or the end.
-    mutating func line() -> Outcome {
-        var byte: UInt8 = 0
-        while bytes.count < BoundedReader.sizeBytesMax {
-            guard waitForInput() else { return .cut(bytes) }
-            let count = read(descriptor, &byte, 1)
+    mutating func line() -> Outcome { read(stepSizeBytes: 1, until: UInt8(ascii: "\n")) }
+
+    private mutating func read(stepSizeBytes: Int, until end: UInt8?) -> Outcome {
+        var buffer = [UInt8](repeating: 0, count: stepSizeBytes)
+        while bytes.count < BoundedReader.sizeBytesMax, waitForInput() {
+            let count = Glibc.read(descriptor, &buffer, buffer.count)
             if count < 0, errno == EINTR { continue }
-            guard count > 0, byte != UInt8(ascii: "\n") else { break }
-            bytes.append(byte)
+            guard count > 0, buffer[0] != end else { return .ended(bytes) }
+            bytes += buffer[..<count]
         }
-        return bytes.count < BoundedReader.sizeBytesMax ? .ended(bytes) : .cut(bytes)
+        return .cut(bytes)
     }
 
     private mutating func waitForInput() -> Bool {
         while true {
             let left = deadline - .now
             guard left > .zero else { return false }
-            var polled = [
-                pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0),
-                pollfd(fd: witness, events: Int16(POLLIN), revents: 0),
-            ]
+            var polled = [pollfd(reading: descriptor), pollfd(reading: witness)]
             let milliseconds = Int32(clamping: Int64(left / .milliseconds(1)) + 1)
             guard poll(&polled, 2, milliseconds) > 0 else { continue }
             if polled[0].revents != 0 { return true }
@@ -67,4 +55,8 @@ struct BoundedReader {
             deadline = min(deadline, .now + Spawner.witnessGrace)
         }
     }
+}
+
+extension pollfd {
+    init(reading descriptor: Int32) { self.init(fd: descriptor, events: Int16(POLLIN), revents: 0) }
 }

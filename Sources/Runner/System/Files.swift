@@ -16,9 +16,17 @@ package enum Files {
     package static func isDirectory(_ path: String) -> Bool { isKind(path, S_IFDIR) }
 
     private static func isKind(_ path: String, _ kind: mode_t) -> Bool {
-        var status = stat()
-        return stat(path, &status) == 0 && status.st_mode & S_IFMT == kind
+        (target(path)?.st_mode ?? 0) & S_IFMT == kind
     }
+
+    /// The status of what a path leads to.
+    static func target(_ path: String) -> stat? {
+        var status = stat()
+        return stat(path, &status) == 0 ? status : nil
+    }
+
+    /// The size of a file; `nil` when it is not there.
+    static func size(_ path: String) -> UInt64? { target(path).map { UInt64($0.st_size) } }
 
     /// The path with all links resolved; the path itself when nothing is there.
     package static func realPath(_ path: String) -> String {
@@ -49,6 +57,15 @@ package enum Files {
         guard let bytes = read(path) else { return nil }
         let text = String(decoding: bytes, as: UTF8.self)
         return text.last == "\n" ? String(text.dropLast()) : text
+    }
+
+    /// The number that a file holds.
+    static func number<Number: FixedWidthInteger>(_ path: String) -> Number? {
+        text(path).flatMap { Number($0) }
+    }
+
+    static func write(text: String, to path: String) throws(RunnerError) {
+        try write(Array(text.utf8), to: path)
     }
 
     /// When a file was last written, by the machine's clock; `nil` when there is none.
@@ -92,29 +109,67 @@ package enum Files {
     static func write(
         _ bytes: [UInt8], to descriptor: Int32, named path: String
     ) throws(RunnerError) {
+        guard bytes.withUnsafeBytes({ write($0, into: descriptor) }) else {
+            throw failure("write", path)
+        }
+    }
+
+    /// Returns whether all was written; `errno` says why not.
+    static func write(_ bytes: UnsafeRawBufferPointer, into descriptor: Int32) -> Bool {
         var written = 0
         while written < bytes.count {
-            let count = bytes[written...].withUnsafeBytes {
-                Glibc.write(descriptor, $0.baseAddress, $0.count)
-            }
+            let count = Glibc.write(
+                descriptor, bytes.baseAddress?.advanced(by: written), bytes.count - written)
             if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw failure("write", path) }
+            guard count > 0 else { return false }
             written += count
+        }
+        return true
+    }
+
+    /// Writes a whole file in one step: nobody finds half of it.
+    static func replace(_ path: String, with bytes: some Sequence<UInt8>) throws(RunnerError) {
+        let draft = path + ".new"
+        try write(Array(bytes), to: draft)
+        guard rename(draft, path) == 0 else { throw failure("rename", draft) }
+    }
+
+    /// Writes to a file that is there, such as one of the kernel's; returns 0 or the error number.
+    @discardableResult
+    static func send(_ bytes: some Sequence<UInt8>, to path: String, flags: Int32 = 0) -> Int32 {
+        let descriptor = open(path, O_WRONLY | O_CLOEXEC | flags)
+        guard descriptor >= 0 else { return errno }
+        defer { close(descriptor) }
+        return Array(bytes).withUnsafeBytes { write($0, into: descriptor) ? 0 : errno }
+    }
+
+    /// Makes a directory whose name begins like this; `errno` says why there is none.
+    static func makeUniqueDirectory(_ prefix: String) -> String? {
+        var template = Array("\(prefix)XXXXXX".utf8CString)
+        return template.withUnsafeMutableBufferPointer {
+            $0.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }
         }
     }
 
     /// The names in a directory, sorted; none when it can't be read.
     package static func names(in directory: String) -> [String] {
-        guard let handle = opendir(directory) else { return [] }
-        defer { closedir(handle) }
         var names: [String] = []
-        while let entry = readdir(handle) {
+        _ = forEachEntry(in: directory) { name, _ in names.append(name) }
+        return names.sorted()
+    }
+
+    /// Visits the names in a directory, each with its `d_type`; returns 0 or the error number.
+    static func forEachEntry(in directory: String, _ body: (String, Int) -> Void) -> Int32 {
+        guard let handle = opendir(directory) else { return errno }
+        defer { closedir(handle) }
+        while true {
+            errno = 0
+            guard let entry = readdir(handle) else { return errno }
             let name = withUnsafePointer(to: &entry.pointee.d_name) {
                 $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
             }
-            if name != ".", name != ".." { names.append(name) }
+            if name != ".", name != ".." { body(name, Int(entry.pointee.d_type)) }
         }
-        return names.sorted()
     }
 
     /// Removes a file or a whole directory, whatever tasks have left in it; never follows links.
@@ -155,14 +210,8 @@ enum Programs {
 
     /// A program of our own stands beside the one that runs, or on the PATH.
     static func own(_ name: String) throws(RunnerError) -> String {
-        let own = Files.realPath("/proc/self/exe")
-        if let slash = own.lastIndex(of: "/") {
-            let beside = "\(own[..<slash])/\(name)"
-            if Files.isExecutable(beside) { return beside }
-        }
-        for directory in searchPath where Files.isExecutable("\(directory)/\(name)") {
-            return "\(directory)/\(name)"
-        }
+        let own = Files.path(Files.components(Files.realPath("/proc/self/exe")).dropLast())
+        if let path = locate(name, in: [own] + searchPath) { return path }
         throw RunnerError(
             "\(name) is missing; it is built with the daemon and must be installed next to it")
     }

@@ -23,15 +23,12 @@ enum Spawner {
         _ path: String, _ arguments: [String], within limit: Duration = stepTimeMax,
         witness: Int32 = -1, path searchPath: [String]? = nil
     ) throws(RunnerError) -> Result {
-        let (reader, writer) = try pipe()
-        defer { close(reader) }
-        let id: pid_t
-        do {
-            defer { close(writer) }
-            id = try spawn(
-                path, arguments, directory: nil, output: writer, inherited: -1,
+        let (id, reader) = try piped { (writer) throws(RunnerError) in
+            try spawn(
+                path, arguments, output: writer,
                 environment: searchPath.map { ["PATH=" + $0.joined(separator: ":")] } ?? [])
         }
+        defer { close(reader) }
         var input = BoundedReader(reader, within: limit, witness: witness)
         var output = ""
         switch input.drain() {
@@ -50,8 +47,8 @@ enum Spawner {
     /// Descriptors from 3 on are closed in it, but for `inherited`, which is 3. A negative one stands
     /// for nothing to read, or for what is thrown away; errors go with the output unless told otherwise.
     static func spawn(
-        _ path: String, _ arguments: [String], directory: String?, input: Int32 = -1,
-        output: Int32, errors: Int32? = nil, inherited: Int32, environment: [String]
+        _ path: String, _ arguments: [String], directory: String? = nil, input: Int32 = -1,
+        output: Int32, errors: Int32? = nil, inherited: Int32 = -1, environment: [String] = []
     ) throws(RunnerError) -> pid_t {
         let null = open("/dev/null", O_RDWR | O_CLOEXEC)
         guard null >= 0 else { throw Files.failure("open", "/dev/null") }
@@ -82,6 +79,29 @@ enum Spawner {
         }
         let signal = status & 0x7F
         return signal == 0 ? status >> 8 & 0xFF : 128 + signal
+    }
+
+    /// Waits for any process to end, unless `prepare`, which runs once it is watched, says no.
+    static func awaitEnd(of process: pid_t, millisecondsMax: Int32 = 5_000, prepare: () -> Bool) {
+        var polled = pollfd(reading: magpie_pidfd_open(process))
+        guard polled.fd >= 0 else { return }
+        defer { close(polled.fd) }
+        guard prepare() else { return }
+        while poll(&polled, 1, millisecondsMax) < 0, errno == EINTR {}
+    }
+
+    /// Has `start` start a program with the writing end of a new pipe; the reading end is the caller's.
+    static func piped<Started>(
+        _ start: (Int32) throws(RunnerError) -> Started
+    ) throws(RunnerError) -> (Started, reader: Int32) {
+        let (reader, writer) = try pipe()
+        defer { close(writer) }
+        do {
+            return (try start(writer), reader)
+        } catch {
+            close(reader)
+            throw error
+        }
     }
 
     static func pipe() throws(RunnerError) -> (reader: Int32, writer: Int32) {

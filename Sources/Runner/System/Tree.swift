@@ -55,12 +55,4 @@ enum Tree {
             }
         }
     }
-
-    /// Has a directory's entries written to disk.
-    static func sync(directory path: String) throws(ImageError) {
-        let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw .system("open", path) }
-        defer { close(descriptor) }
-        guard fsync(descriptor) == 0 else { throw .system("write", path) }
-    }
 }

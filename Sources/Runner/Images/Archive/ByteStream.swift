@@ -61,16 +61,8 @@ final class ByteStream {
             let (reader, writer) = try Spawner.pipe()
             descriptor = reader
             defer { close(writer) }
-            let (errors, errorsWriter) = try Spawner.pipe()
-            defer { close(errorsWriter) }
-            let id: pid_t
-            do throws(RunnerError) {
-                id = try Spawner.spawn(
-                    path, arguments, directory: nil, input: input, output: writer,
-                    errors: errorsWriter, inherited: -1, environment: [])
-            } catch {
-                close(errors)
-                throw error
+            let (id, errors) = try Spawner.piped { (errors) throws(RunnerError) in
+                try Spawner.spawn(path, arguments, input: input, output: writer, errors: errors)
             }
             program = Program(id: id, errors: errors)
         } catch {
@@ -141,7 +133,7 @@ final class ByteStream {
     private func reap() throws(ImageError) {
         guard let id = program?.id else { return }
         let code = ImageTools.wait(for: id, until: deadline)
-        var polled = pollfd(fd: program?.errors ?? -1, events: Int16(POLLIN), revents: 0)
+        var polled = pollfd(reading: program?.errors ?? -1)
         if poll(&polled, 1, 0) > 0 { readErrors() }
         guard let ended = program else { return }
         program = nil
@@ -185,10 +177,7 @@ final class ByteStream {
             let left = deadline - .now
             guard left > .zero else { throw tooSlow }
             guard let errors = program?.errors else { return }
-            var polled = [
-                pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0),
-                pollfd(fd: errors, events: Int16(POLLIN), revents: 0),
-            ]
+            var polled = [pollfd(reading: descriptor), pollfd(reading: errors)]
             let milliseconds = Int32(clamping: Int64(left / .milliseconds(1)) + 1)
             guard poll(&polled, 2, milliseconds) > 0 else { continue }
             if polled[1].revents != 0 { readErrors() }
@@ -217,23 +206,15 @@ extension Files {
     static func writeAll(
         _ bytes: [UInt8], to descriptor: Int32, _ subject: String
     ) throws(ImageError) {
-        let result = bytes.withUnsafeBytes { bytes in
-            Result { () throws(ImageError) in try writeAll(bytes, to: descriptor, subject) }
+        guard bytes.withUnsafeBytes({ write($0, into: descriptor) }) else {
+            throw .system("write", subject)
         }
-        try result.get()
     }
 
     /// Writes all of some bytes to an open file.
     static func writeAll(
         _ bytes: UnsafeRawBufferPointer, to descriptor: Int32, _ subject: String
     ) throws(ImageError) {
-        var written = 0
-        while written < bytes.count {
-            let rest = UnsafeRawBufferPointer(rebasing: bytes[written...])
-            let count = Glibc.write(descriptor, rest.baseAddress, rest.count)
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw .system("write", subject) }
-            written += count
-        }
+        guard write(bytes, into: descriptor) else { throw .system("write", subject) }
     }
 }

@@ -88,12 +88,7 @@ struct JSONText {
 
     /// A list of texts, empty when it is missing or null.
     func texts(_ key: String, countMax: Int) throws(ImageError) -> [String] {
-        guard let value = value(key) else { return [] }
-        guard let list = value as? [Any] else { throw wrong(key) }
-        guard list.count <= countMax else { throw tooLarge(key) }
-        var texts: [String] = []
-        for element in list { texts.append(try checked(element, key)) }
-        return texts
+        try list(key, countMax).map { (element) throws(ImageError) in try checked(element, key) }
     }
 
     /// An object whose values are texts, empty when it is missing or null.
@@ -115,15 +110,16 @@ struct JSONText {
 
     /// A list of objects, empty when it is missing or null.
     func objects(_ key: String, countMax: Int) throws(ImageError) -> [JSONText] {
-        guard let value = value(key) else { return [] }
-        guard let list = value as? [Any] else { throw wrong(key) }
-        guard list.count <= countMax else { throw tooLarge(key) }
-        var objects: [JSONText] = []
-        for element in list {
+        try list(key, countMax).map { (element) throws(ImageError) in
             guard let fields = element as? [String: Any] else { throw wrong(key) }
-            objects.append(JSONText(fields: fields, subject: subject))
+            return JSONText(fields: fields, subject: subject)
         }
-        return objects
+    }
+
+    private func list(_ key: String, _ countMax: Int) throws(ImageError) -> [Any] {
+        guard let list = (value(key) ?? [Any]()) as? [Any] else { throw wrong(key) }
+        guard list.count <= countMax else { throw tooLarge(key) }
+        return list
     }
 
     /// A number that is whole and not negative.

@@ -74,18 +74,11 @@ struct Skopeo {
         let errors: Int32
         do throws(RunnerError) {
             // A pipe, not a file: skopeo must be able to say that the disk is full.
-            let (reader, writer) = try Spawner.pipe()
-            defer { close(writer) }
-            do throws(RunnerError) {
-                id = try Spawner.spawn(
+            (id, errors) = try Spawner.piped { (writer) throws(RunnerError) in
+                try Spawner.spawn(
                     program, Skopeo.commonOptions + arguments, directory: work, output: output,
-                    errors: writer, inherited: -1,
-                    environment: ["HOME=\(work)/scratch"] + Skopeo.proxies)
-            } catch {
-                close(reader)
-                throw error
+                    errors: writer, environment: ["HOME=\(work)/scratch"] + Skopeo.proxies)
             }
-            errors = reader
         } catch {
             throw ImageError(error)
         }
@@ -109,7 +102,7 @@ struct Skopeo {
         while true {
             guard .now < deadline else { throw tooSlow }
             try watch()
-            var polled = pollfd(fd: errors, events: Int16(POLLIN), revents: 0)
+            var polled = pollfd(reading: errors)
             guard poll(&polled, 1, Skopeo.watchMilliseconds) > 0 else { continue }
             let count = read(errors, &buffer, buffer.count)
             if count < 0, errno == EINTR { continue }

@@ -58,7 +58,7 @@ struct ImageCatalog {
         let now = clock()
         if images[image] == nil {
             try Files.put([], at: mark(image))
-            try Tree.sync(directory: "\(directory)/images")
+            try Files.flush("\(directory)/images")
         }
         images[image] = Record(manifest: manifest, lastUse: now, lastUseOnDisk: 0)
         touch(image)
@@ -141,7 +141,7 @@ struct ImageCatalog {
             throw .system("rename", fresh)
         }
         names = changed
-        try Tree.sync(directory: directory)
+        try Files.flush(directory)
     }
 
     private func readNames() throws(ImageError) -> [ImageName: ImageDigest] {
@@ -196,7 +196,7 @@ struct ImageCatalog {
 
     /// What an image takes unpacked; `nil` when it is not.
     func unpackedSizeBytes(of image: ImageDigest) -> UInt64? {
-        Files.text("\(unpackedPath(of: image))/size").flatMap { UInt64($0) }
+        Files.number("\(unpackedPath(of: image))/size")
     }
 
     // MARK: Removal
@@ -294,7 +294,7 @@ struct ImageCatalog {
 }
 
 extension Files {
-    /// Has a file's content on disk.
+    /// Has a file's content, or a directory's entries, on disk.
     static func flush(_ path: String) throws(ImageError) {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw .system("open", path) }

@@ -39,7 +39,8 @@ extension ImageStore {
             try layout.take(blob, to: file, isOurs: isOurs, until: deadline)
             parts.files[blob.digest] = file
         }
-        try check(manifest, parts)
+        try readConfiguration(of: manifest, from: parts.files[manifest.configuration.digest])
+            .checkPlatform()
         return try commit(parts, as: name, in: work)
     }
 
@@ -53,24 +54,6 @@ extension ImageStore {
                 return nil
             }
         }
-    }
-
-    private func check(_ manifest: ImageManifest, _ parts: ImageParts) throws(ImageError) {
-        let digest = manifest.configuration.digest
-        let bytes: [UInt8]
-        if let file = parts.files[digest] {
-            bytes = Files.read(file) ?? []
-        } else {
-            bytes = try blobs.images.verified(
-                digest, sizeBytesMax: limits.configurationSizeBytesMax)
-        }
-        let configuration = try ImageConfiguration(bytes, limits: limits)
-        guard configuration.layers.count == manifest.layers.count else {
-            throw ImageError(
-                .notAnImage,
-                "the image's manifest and configuration list different numbers of layers")
-        }
-        try configuration.checkPlatform()
     }
 }
 

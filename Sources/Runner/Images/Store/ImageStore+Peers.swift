@@ -81,9 +81,7 @@ extension ImageStore {
     ///
     /// - Throws: `.notFound` when the image is not known: its manifest has to come first.
     package func missingBlobs(of image: ImageDigest) async throws(ImageError) -> [BlobDescriptor] {
-        try await perform(on: light) { [self] () throws(ImageError) in
-            try locked { (catalog) throws(ImageError) in try catalog.missing(of: image) }
-        }
+        try await withCatalog { (catalog) throws(ImageError) in try catalog.missing(of: image) }
     }
 
     /// Begins, or goes on, to take in a blob of an image that is known.

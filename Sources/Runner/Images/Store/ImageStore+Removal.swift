@@ -25,19 +25,17 @@ extension ImageStore {
     package func remove(
         _ name: ImageName, keeping inUse: Set<ImageDigest>
     ) async throws(ImageError) -> Removal? {
-        let removal = try await perform(on: light) { [self] () throws(ImageError) in
-            try locked { (catalog) throws(ImageError) -> Removal? in
-                guard let image = catalog.names[name] else { return nil }
-                var removal = Removal(names: [name], sizeBytesBefore: catalog.sizeBytes)
-                try catalog.removeNames { candidate, _ in candidate == name }
-                let isNamed = catalog.names.values.contains(image)
-                if !isNamed, catalog.candidates(besides: inUse).contains(image) {
-                    try catalog.remove(image)
-                    removal.images = [image]
-                }
-                removal.sizeBytesAfter = catalog.sizeBytes
-                return removal
+        let removal = try await withCatalog { (catalog) throws(ImageError) -> Removal? in
+            guard let image = catalog.names[name] else { return nil }
+            var removal = Removal(names: [name], sizeBytesBefore: catalog.sizeBytes)
+            try catalog.removeNames { candidate, _ in candidate == name }
+            let isNamed = catalog.names.values.contains(image)
+            if !isNamed, catalog.candidates(besides: inUse).contains(image) {
+                try catalog.remove(image)
+                removal.images = [image]
             }
+            removal.sizeBytesAfter = catalog.sizeBytes
+            return removal
         }
         await emptyTrash()
         return removal
@@ -55,22 +53,20 @@ extension ImageStore {
     package func prune(
         keeping inUse: Set<ImageDigest>, limitBytes: UInt64, sparesNamed: Bool = false
     ) async throws(ImageError) -> Removal {
-        let removal = try await perform(on: light) { [self] () throws(ImageError) in
-            try locked { (catalog) throws(ImageError) -> Removal in
-                var removal = Removal(sizeBytesBefore: catalog.sizeBytes)
-                catalog.removeOrphans()
+        let removal = try await withCatalog { (catalog) throws(ImageError) -> Removal in
+            var removal = Removal(sizeBytesBefore: catalog.sizeBytes)
+            catalog.removeOrphans()
+            removal.sizeBytesAfter = catalog.sizeBytes
+            for image in catalog.candidates(besides: inUse)
+            where removal.sizeBytesAfter > limitBytes {
+                let names = catalog.names.filter { $0.value == image }.keys.sorted()
+                if sparesNamed, !names.isEmpty { continue }
+                try catalog.remove(image)
+                removal.images.append(image)
+                removal.names += names
                 removal.sizeBytesAfter = catalog.sizeBytes
-                for image in catalog.candidates(besides: inUse)
-                where removal.sizeBytesAfter > limitBytes {
-                    let names = catalog.names.filter { $0.value == image }.keys.sorted()
-                    if sparesNamed, !names.isEmpty { continue }
-                    try catalog.remove(image)
-                    removal.images.append(image)
-                    removal.names += names
-                    removal.sizeBytesAfter = catalog.sizeBytes
-                }
-                return removal
             }
+            return removal
         }
         await emptyTrash()
         return removal
@@ -78,9 +74,7 @@ extension ImageStore {
 
     /// What all images take on disk, in bytes.
     package func sizeBytes() async throws(ImageError) -> UInt64 {
-        try await perform(on: light) { [self] () throws(ImageError) in
-            try locked { (catalog) throws(ImageError) in catalog.sizeBytes }
-        }
+        try await withCatalog { $0.sizeBytes }
     }
 
     private func emptyTrash() async {

@@ -18,11 +18,9 @@ extension ImageStore {
     ///   what is wrong with the image itself. Nothing is left behind.
     package func unpack(_ image: ImageDigest) async throws(ImageError) -> String {
         // An image that is ready must not queue behind others that are being unpacked.
-        let ready = try await perform(on: light) { [self] () throws(ImageError) in
-            try locked { (catalog) throws(ImageError) -> String? in
-                catalog.touch(image)
-                return catalog.images[image] == nil ? nil : unpackedRoot(of: image)
-            }
+        let ready = try await withCatalog { [self] (catalog) throws(ImageError) -> String? in
+            catalog.touch(image)
+            return catalog.images[image] == nil ? nil : unpackedRoot(of: image)
         }
         if let ready { return ready }
         let result: Result<String, ImageError> = await withCheckedContinuation { continuation in

@@ -139,8 +139,7 @@ package final class ImageStore: @unchecked Sendable {
     ///
     /// - Throws: `.notFound` for an image that is not here, `.tooLarge` when there are too many names.
     package func setName(_ name: ImageName, to image: ImageDigest) async throws(ImageError) {
-        try await perform(on: light) { [self] () throws(ImageError) in
-            try locked { (catalog) throws(ImageError) in try catalog.setName(name, to: image) }
+        try await withCatalog { (catalog) throws(ImageError) in try catalog.setName(name, to: image)
         }
     }
 
@@ -164,9 +163,7 @@ package final class ImageStore: @unchecked Sendable {
 
     /// All images, by digest.
     package func list() async throws(ImageError) -> [Summary] {
-        try await perform(on: light) { [self] () throws(ImageError) in
-            try locked { (catalog) throws(ImageError) in catalog.summaries() }
-        }
+        try await withCatalog { $0.summaries() }
     }
 
     /// What an image says about its process.
@@ -182,9 +179,7 @@ package final class ImageStore: @unchecked Sendable {
 
     /// Notes that an image is used; cheap: on disk at most once a minute.
     package func touch(_ image: ImageDigest) async throws(ImageError) {
-        try await perform(on: light) { [self] () throws(ImageError) in
-            try locked { (catalog) throws(ImageError) in catalog.touch(image) }
-        }
+        try await withCatalog { $0.touch(image) }
     }
 
     /// Keeps an image from being removed until `letGo` is called as often.
@@ -224,6 +219,13 @@ package final class ImageStore: @unchecked Sendable {
         try await queue.run { Result { () throws(ImageError) in try body() } }.get()
     }
 
+    /// Runs a short operation on the catalog, as `locked` does, on a thread that may block.
+    func withCatalog<Value: Sendable>(
+        _ body: @escaping @Sendable (inout ImageCatalog) throws(ImageError) -> Value
+    ) async throws(ImageError) -> Value {
+        try await perform(on: light) { [self] () throws(ImageError) in try locked(body) }
+    }
+
     /// Changes what is visible: the files, then what is known about them, whatever comes of it.
     func locked<Value>(
         _ body: (inout ImageCatalog) throws(ImageError) -> Value
@@ -243,11 +245,10 @@ package final class ImageStore: @unchecked Sendable {
     func withWork<Value>(
         _ body: (String) throws(ImageError) -> Value
     ) throws(ImageError) -> Value {
-        var template = Array("\(directory)/work/XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else { throw .system("create", "\(directory)/work") }
-        let path = String(
-            decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-        defer { try? Tree.remove(Array(path.utf8)) }
+        guard let path = Files.makeUniqueDirectory("\(directory)/work/") else {
+            throw .system("create", "\(directory)/work")
+        }
+        defer { Files.remove(path) }
         return try body(path)
     }
 
@@ -256,10 +257,15 @@ package final class ImageStore: @unchecked Sendable {
         return try ImageManifest(bytes, limits: limits)
     }
 
-    func readConfiguration(of manifest: ImageManifest) throws(ImageError) -> ImageConfiguration {
+    /// Reads an image's configuration; from `file` if it is not in the store yet.
+    func readConfiguration(of manifest: ImageManifest, from file: String? = nil) throws(ImageError)
+        -> ImageConfiguration
+    {
         let digest = manifest.configuration.digest
-        let bytes = try blobs.images.verified(
-            digest, sizeBytesMax: limits.configurationSizeBytesMax)
+        let bytes =
+            if let file { Files.read(file) ?? [] } else {
+                try blobs.images.verified(digest, sizeBytesMax: limits.configurationSizeBytesMax)
+            }
         let configuration = try ImageConfiguration(bytes, limits: limits)
         guard configuration.layers.count == manifest.layers.count else {
             throw ImageError(

@@ -1,44 +1,27 @@
 import FileTrees
 import Model
 
-/// Chunks of arrays: their members go into the container, and the members' results come out of its log.
-extension ContainerRunner {
-    /// Has a container run a chunk's members; on the container's queue.
-    ///
-    /// - Returns: The final plan; `nil` when the container has ended instead.
-    func stageMembers(
-        of chunk: ChunkSpec, _ plan: ContainerPlan, _ paths: ContainerPaths
-    ) -> ContainerPlan? {
-        staging(paths.id) {
-            let staged = try workInputs.perform("prepare the chunk's members", paths) {
-                try chunks.stage(chunk, plan, paths)
-            }
-            // `magpie-chunk` reports a missing program by itself.
-            guard plan.hasEntryAsProgram, staged.ownFiles.isEmpty else { return staged }
-            var plain = staged
-            plain.spec.arrayRole = nil
-            try bundles.checkProgram(plain)
-            return staged
-        }
-    }
+/// Reads the results of an ended chunk's members out of its log.
+struct ChunkResults {
+    let paths: ContainerPaths
 
     /// The members of an ended chunk that are not known to have succeeded; blocks.
     ///
     /// It reads the raw log, so it needs neither the blob store nor the daemon that started the chunk.
     ///
     /// - Returns: `nil` when all succeeded, or the container did not run several members.
-    func failedMembers(_ paths: ContainerPaths) -> MemberBitmap? {
-        guard Files.text(paths.exitFile) != "0", let log = endOfLog(paths) else { return nil }
+    func failedMembers() -> MemberBitmap? {
+        guard Files.text(paths.exitFile) != "0", let log = endOfLog() else { return nil }
         let failed = log.ends.indices.filter { log.ends[$0]?.isSuccess != true }
         return failed.isEmpty ? nil : MemberBitmap(failed)
     }
 
     /// Names the files among an ended chunk's outputs that its members overwrote; blocks.
-    func overwrittenFiles(among outputs: FileTree?, _ paths: ContainerPaths) -> String? {
-        guard let outputs, let log = endOfLog(paths), !log.overwritten.isEmpty else { return nil }
+    func overwrittenFiles(among outputs: FileTree?, in blobs: BlobStore) -> String? {
+        guard let outputs, let log = endOfLog(), !log.overwritten.isEmpty else { return nil }
         let overwritten = Set(log.overwritten)
         var files = PathTally()
-        if let reader = try? images.blobs.reader(of: outputs.digest) {
+        if let reader = try? blobs.reader(of: outputs.digest) {
             try? TreeManifest(root: outputs.digest, from: reader).forEachEntry(from: reader) {
                 if overwritten.contains($0.path.bytes) { files.add($0.path) }
             }
@@ -47,7 +30,7 @@ extension ContainerRunner {
     }
 
     /// What the end of its log says about a container that ran several members.
-    private func endOfLog(_ paths: ContainerPaths) -> ChunkLog? {
+    private func endOfLog() -> ChunkLog? {
         guard let count = paths.memberCount else { return nil }
         let reader = LogReader(directory: paths.log)
         var log = ChunkLog(memberCount: count)

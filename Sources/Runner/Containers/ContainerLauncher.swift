@@ -3,27 +3,57 @@ import Glibc
 import Model
 
 /// Runs the monitor and the runtime that make a container.
-extension ContainerRunner {
-    /// Starts the monitor, which makes the container, and reads its one line of report.
+struct ContainerLauncher {
+    let bundles: BundleWriter
+    let runtime: ContainerRuntime
+    let guardian: Guard
+
+    private var configuration: RunnerConfiguration { runtime.configuration }
+
+    /// The runtime has not made a container in time.
     ///
-    /// - Throws: `ContainerFailure`; `Overdue` when the runtime hangs. Nothing of the container runs then.
-    func launch(_ plan: ContainerPlan, _ paths: ContainerPaths, _ sandbox: Sandbox) throws {
+    /// Whatever the container asked for, that is its node's fault: a disk that does not answer, say.
+    private struct Overdue: Error, CustomStringConvertible {
+        let limit: Duration
+        var description: String { "the container runtime timed out after \(limit)" }
+    }
+
+    /// The namespace is made by the guard, and known to a later daemon by a file.
+    ///
+    /// - Returns: It, the guard that it ends with, if any, and how often a guard was lost before.
+    func openSandbox(
+        _ spec: TaskSpec, _ paths: ContainerPaths
+    ) throws(RunnerError) -> (sandbox: Sandbox, life: Guard.Life?, lossCount: Int) {
+        let isLeaseBound = spec.onPartition == .rerun
+        let (sandbox, life, lossCount) = try guardian.open(
+            isLeaseBound: isLeaseBound, hasUsers: spec.options.hasUserNamespace)
         do {
-            let (reader, writer) = try Spawner.pipe()
-            defer { close(reader) }
-            let errors = open(
-                "\(paths.bundle)/launch.err", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-            let launcher: pid_t
-            do {
-                defer {
-                    close(writer)
-                    close(errors)
-                }
-                launcher = try Spawner.spawn(
+            try Files.write(text: "\(sandbox) \(isLeaseBound ? 1 : 0)", to: paths.sandboxFile)
+        } catch {
+            sandbox.end()
+            throw error
+        }
+        return (sandbox, isLeaseBound ? life : nil, lossCount)
+    }
+
+    /// Writes the bundle, starts the monitor, which makes the container, and reads its one line of report.
+    ///
+    /// - Returns: The program's process.
+    /// - Throws: `ContainerFailure`; `Overdue` when the runtime hangs. Nothing of the container runs then.
+    func launch(_ plan: ContainerPlan, _ paths: ContainerPaths, _ sandbox: Sandbox) throws -> pid_t?
+    {
+        try bundles.write(plan, in: sandbox, to: paths)
+        do {
+            let (launcher, reader) = try Spawner.piped { (writer) throws(RunnerError) in
+                let errors = open(
+                    "\(paths.bundle)/launch.err", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+                defer { close(errors) }
+                return try Spawner.spawn(
                     configuration.launcher, launchArguments(plan, paths, sandbox),
                     directory: paths.bundle, output: errors, inherited: writer,
                     environment: ["_OCI_SYNCPIPE=3"])
             }
+            defer { close(reader) }
             let line = try report(of: launcher, reader, paths)
             let code = Spawner.wait(for: launcher)
             let report =
@@ -32,16 +62,16 @@ extension ContainerRunner {
                 let message =
                     runtimeError(paths) ?? report?["message"] as? String ?? launchError(paths)
                     ?? "conmon exited with code \(code)"
-                throw ContainerRunner.runtimeFailure(message, "create")
+                throw ContainerRuntime.failure(message, "create")
             }
-            update(paths.id) { $0.program = pid_t(exactly: pid) }
             try put(under: sandbox, paths)
             try checkReadOnlyMounts(of: pid, plan)
             openStreams(of: pid)
+            return pid_t(exactly: pid)
         } catch {
-            destroy(paths)
+            runtime.destroy(paths)
             if error is ContainerFailure || error is Overdue { throw error }
-            throw ContainerFailure(code: 125, message: "\(error)")
+            throw ContainerFailure("\(error)")
         }
     }
 
@@ -54,18 +84,18 @@ extension ContainerRunner {
         case .ended(let line):
             return line
         case .cut:
-            Glibc.kill(launcher, SIGKILL)
+            kill(launcher, SIGKILL)
             _ = Spawner.wait(for: launcher)
             // The monitor leads a group of its own, in which the runtime is, too.
-            if let monitor = monitor(of: paths) { Glibc.kill(-monitor, SIGKILL) }
+            if let monitor = paths.monitor { kill(-monitor, SIGKILL) }
             throw Overdue(limit: configuration.makeTimeMax)
         }
     }
 
     /// Makes sure that the container is in its namespace, and that the guard knows its monitor.
     private func put(under sandbox: Sandbox, _ paths: ContainerPaths) throws(RunnerError) {
-        guard let process = program(of: paths), sandbox.contains(process),
-            let monitor = monitor(of: paths)
+        guard let process = paths.program, sandbox.contains(process),
+            let monitor = paths.monitor
         else { throw RunnerError("the container exited while it was being created") }
         try guardian.watch(sandbox, monitor: monitor)
     }
@@ -109,14 +139,14 @@ extension ContainerRunner {
         _ plan: ContainerPlan, _ paths: ContainerPaths, _ sandbox: Sandbox
     ) -> [String] {
         let (id, spec) = ("\(paths.id)", plan.spec)
-        var arguments = priorityOptions
-        if let hidden = cgroups.hidden { arguments += ["--hide", hidden] }
+        var arguments = runtime.priorityOptions
+        if let hidden = bundles.cgroups.hidden { arguments += ["--hide", hidden] }
         if spec.options.hasUserNamespace { arguments += ["--users", "/proc/\(sandbox.process)"] }
         if configuration.rootlessUser != nil { arguments += ["--user-attributes"] }
         arguments += mountArguments(plan, paths) + bundles.nodeArguments(plan, paths) + ["--"]
         arguments += [
             configuration.conmon, "--api-version", "1", "-c", id, "-u", id, "-n", id, "-r",
-            runtime.path, "-b", paths.bundle, "-p", paths.pidFile, "--conmon-pidfile",
+            runtime.sealed.path, "-b", paths.bundle, "-p", paths.pidFile, "--conmon-pidfile",
             paths.monitorPidFile, "--exit-dir", paths.exits, "--persist-dir", paths.bundle,
             "--full-attach", "-l", "k8s-file:\(paths.log)/log", "--log-level", "warning",
             "--no-sync-log",
@@ -127,7 +157,7 @@ extension ContainerRunner {
         } else if spec.options.hasInput {
             arguments += ["-i"]
         }
-        let options = runtimeOptions + ["--log=\(paths.runtimeLog)", "--log-format=json"]
+        let options = runtime.options + ["--log=\(paths.runtimeLog)", "--log-format=json"]
         return arguments + options.flatMap { ["--runtime-arg", $0] }
     }
 
@@ -151,35 +181,5 @@ extension ContainerRunner {
             arguments += ["--pin", file.source, paths.ownFile(index)]
         }
         return arguments
-    }
-
-    /// The launcher's first options.
-    ///
-    /// Without a cgroup around them, each process of a task competes with the daemon for the CPU.
-    var priorityOptions: [String] { cgroups.isUsable ? [] : ["--nice"] }
-
-    /// Options that come before the runtime's command.
-    var runtimeOptions: [String] {
-        let root = "--root=\(configuration.runDirectory)/runtime"
-        // runc knows no such option; its default is the same.
-        return configuration.isRunc
-            ? [root] : [root, "--cgroup-manager=\(cgroups.isUsable ? "cgroupfs" : "disabled")"]
-    }
-
-    /// Tells a command that can't be run from a runtime that can't run it.
-    static func runtimeFailure(_ output: String, _ operation: String) -> ContainerFailure {
-        let line = output.split(separator: "\n").last.map(String.init) ?? "no reason given"
-        // Inside the container's namespaces crun writes its log entries to standard error.
-        let entry = (try? JSONSerialization.jsonObject(with: Data(line.utf8))) as? [String: Any]
-        let text = entry?["msg"] as? String ?? line
-        if text.contains("executable file") && text.contains("not found") {
-            return ContainerFailure(code: 127, message: text)
-        }
-        if text.contains("ermission denied") || text.contains("xec format error") {
-            return ContainerFailure(code: 126, message: text)
-        }
-        return ContainerFailure(
-            code: 125,
-            message: "the container runtime could not \(operation) the container: \(text)")
     }
 }

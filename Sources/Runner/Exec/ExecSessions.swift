@@ -1,27 +1,43 @@
 import Foundation
-import Glibc
-package import Model
+import Model
 
 /// Exec and attach sessions with this node's containers.
-extension ContainerRunner {
+final class ExecSessions: @unchecked Sendable {
     /// How many programs of calls run at a time, on all containers together.
-    package static let execSessionsMax = 64
+    static let countMax = 64
 
     /// A session that has not been closed.
-    struct OpenSession {
+    private struct OpenSession {
         var container: ContainerID
         var pump: SessionPump
         /// Whether it goes to the task's own input, which goes on without it.
         var isInput = false
     }
 
-    /// Carries a call's command out, or refuses it; answers exactly once, from any thread.
-    package func call(
+    private let runtime: ContainerRuntime
+    private let isRunning: @Sendable (ContainerID) -> Bool
+    private let opening = DispatchQueue(label: "magpie.exec", attributes: .concurrent)
+    private let lock = NSLock()
+    private var calls: [ExecSessionKey: OpenSession] = [:]
+    private var inputs: [ContainerID: SessionPump] = [:]
+    /// Numbers are not used again by a later daemon: a runtime that an earlier one called may yet write.
+    private var lastSessionNumber = UInt64.random(in: 0..<1 << 30)
+
+    init(runtime: ContainerRuntime, isRunning: @escaping @Sendable (ContainerID) -> Bool) {
+        self.runtime = runtime
+        self.isRunning = isRunning
+    }
+
+    private var configuration: RunnerConfiguration { runtime.configuration }
+    /// How many sessions are open.
+    var count: Int { lock.withLock { calls.count } }
+
+    func call(
         _ id: ContainerID, _ key: ExecSessionKey, _ command: ExecSessionCommand,
         _ answer: @escaping @Sendable (ExecSessionReply) -> Void
     ) {
         if case .open(let target) = command {
-            return pool.async { [self] in answer(open(id, key, target)) }
+            return opening.async { [self] in answer(open(id, key, target)) }
         }
         let call = lock.withLock { calls[key] }
         guard let call, call.container == id else {
@@ -29,9 +45,7 @@ extension ContainerRunner {
                 .refused(
                     .gone, "the session has ended, or the daemon on the task's node was restarted"))
         }
-        if case .close = command {
-            if call.isInput { lock.withLock { calls[key] = nil } }
-        }
+        if case .close = command, call.isInput { lock.withLock { calls[key] = nil } }
         call.pump.handle(command, answer)
     }
 
@@ -41,7 +55,7 @@ extension ContainerRunner {
         if let call = lock.withLock({ calls[key] }), call.container == id {
             return call.pump.opened
         }
-        guard let entry = entry(id), entry.isStarted, !entry.hasEnded else {
+        guard isRunning(id) else {
             return .refused(.gone, "the task is no longer running on this node")
         }
         switch target {
@@ -55,10 +69,10 @@ extension ContainerRunner {
     ) -> ExecSessionReply {
         let pump: SessionPump? = lock.withLock {
             let count = calls.values.count { !$0.isInput }
-            guard calls[key] == nil, count < ContainerRunner.execSessionsMax else { return nil }
+            guard calls[key] == nil, count < Self.countMax else { return nil }
             lastSessionNumber += 1
             let endpoint = ExecSession(
-                self, ContainerPaths(id, configuration), program, number: lastSessionNumber)
+                runtime, ContainerPaths(id, configuration), program, number: lastSessionNumber)
             let pump = SessionPump(
                 endpoint, endsWithSilence: true, silenceMax: configuration.callSilenceMax)
             calls[key] = OpenSession(container: id, pump: pump)
@@ -67,7 +81,7 @@ extension ContainerRunner {
         guard let pump else {
             return .refused(
                 .overloaded,
-                "the task's node has reached its limit of \(ContainerRunner.execSessionsMax) exec "
+                "the task's node has reached its limit of \(Self.countMax) exec "
                     + "sessions; try again when one has ended")
         }
         pump.start { [weak self] in self?.lock.withLock { self?.calls[key] = nil } }
@@ -107,7 +121,7 @@ extension ContainerRunner {
     }
 
     /// Ends what clients run in a container, before it is removed.
-    func endCalls(of id: ContainerID) {
+    func end(of id: ContainerID) {
         let pumps = lock.withLock {
             let found = calls.values.filter { $0.container == id && !$0.isInput }.map(\.pump)
             calls = calls.filter { !($0.value.isInput && $0.value.container == id) }
@@ -117,7 +131,7 @@ extension ContainerRunner {
     }
 
     /// Ends all programs of clients, and waits until they have: nothing of them outlives the daemon.
-    func endAllCalls() {
+    func endAll() {
         let pumps = lock.withLock {
             calls.values.filter { !$0.isInput }.map(\.pump) + Array(inputs.values)
         }
@@ -126,8 +140,16 @@ extension ContainerRunner {
         Files.remove("\(configuration.runDirectory)/calls")
     }
 
+    /// Removes the files of an earlier daemon's sessions.
+    func removeEarlierFiles() {
+        let directory = "\(configuration.runDirectory)/calls"
+        for name in Files.names(in: directory) { Files.remove("\(directory)/\(name)") }
+    }
+
     /// Ends programs of calls that an earlier daemon could not end; its clients are gone.
-    func endEarlierCalls(in paths: ContainerPaths) {
-        endProcesses(of: paths, where: \.isOfExecSession)
+    func adopt(_ paths: ContainerPaths) {
+        runtime.processes.end(of: paths, where: \.isOfExecSession)
+        // A stream has ended for its program when the earlier daemon let go of it.
+        if Files.text(paths.inputMark) == AttachSession.Kind.terminal.rawValue { beginInput(paths) }
     }
 }

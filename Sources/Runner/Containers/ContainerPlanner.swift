@@ -1,0 +1,53 @@
+import Glibc
+import Model
+
+/// Looks up and checks what a task asks for, and takes hold of its root file system and devices.
+///
+/// Large images take their time, and a volume whose network is dead may hang for ever, so this is done
+/// before a container waits for its turn.
+struct ContainerPlanner {
+    let bundles: BundleWriter
+    let images: ContainerImages
+    let hostRoot: HostRootfs
+    let devices: DeviceClaims
+
+    /// - Throws: `ContainerFailure` when the task is at fault, `RunnerError` when the node is, and `EarlyEnd`.
+    func plan(
+        _ wanted: TaskSpec, _ chosen: [Device], _ paths: ContainerPaths, _ notes: inout [String]
+    ) throws -> ContainerPlan {
+        let settled = try bundles.confined(try bundles.settleRoot(of: wanted))
+        var spec = try images.resolve(settled, paths, &notes)
+        let edits = try devices.claim(chosen, for: paths)
+        spec.environment = edits.environment(between: spec.environment, and: wanted.environment)
+        if spec.options.hasUserNamespace { letThrough(to: paths) }
+        var plan = try plan(spec, devices: edits, for: paths.id)
+        if let spec = plan.specWithFiles(of: wanted) {
+            plan = try plan.mountingWork(paths.work, for: spec)
+        }
+        try bundles.checkSettings(plan)
+        try bundles.checkAccount(of: plan, isRootOnHost: wanted.rootfs.directoryPath != nil)
+        if plan.work == nil { try bundles.checkProgram(plan) }
+        notes += try bundles.notes(on: plan)
+        try devices.record(groups: bundles.deviceGroups(plan), paths)
+        return plan
+    }
+
+    /// Looks up what a spec names on this node.
+    func plan(
+        _ spec: TaskSpec, devices: DeviceEdits = DeviceEdits(), for id: ContainerID
+    ) throws -> ContainerPlan {
+        let skeleton = try bundles.usesHost(spec) ? hostRoot.acquire(for: id) : nil
+        return try bundles.plan(spec, skeleton: skeleton, devices: devices)
+    }
+
+    /// Lets users of the task's own pass through the directories above its root file system.
+    ///
+    /// What lies beside it there is for the node's user alone.
+    private func letThrough(to paths: ContainerPaths) {
+        var directory = paths.bundle
+        while directory.count > "/run".count, let slash = directory.lastIndex(of: "/") {
+            chmod(directory, 0o711)
+            directory = String(directory[..<slash])
+        }
+    }
+}

@@ -1,0 +1,116 @@
+import Foundation
+import Glibc
+import Model
+
+/// Finds, measures and ends the processes of containers: by cgroup, or without one by namespace.
+struct ContainerProcesses {
+    let cgroups: Cgroups
+
+    /// How often a container is searched for processes that are to end.
+    private static let endRoundsMax = 200
+    /// How often it is looked whether a process without an environment has one now.
+    private static let namelessRoundsMax = 25
+
+    /// The processes of a container, without the first one of its namespace.
+    func all(of paths: ContainerPaths) -> [pid_t] {
+        guard !cgroups.isUsable else { return cgroups.processes(in: paths.group) }
+        guard let sandbox = paths.sandbox ?? stray(paths) else { return [] }
+        return Files.names(in: "/proc").compactMap { pid_t($0) }.filter {
+            $0 != sandbox.process && sandbox.contains($0)
+        }
+    }
+
+    /// The namespace of a container that has lost its bundle, by what the runtime knows of it.
+    private func stray(_ paths: ContainerPaths) -> Sandbox? {
+        let note = Files.read("\(paths.runtime)/status") ?? []
+        let status = (try? JSONSerialization.jsonObject(with: Data(note))) as? [String: Any]
+        guard let program = status?["pid"] as? Int, program > 0 else { return nil }
+        // A process ID may be used again: only one of this node's users, in a namespace below, is it.
+        guard let namespace = Sandbox.namespace(of: program),
+            namespace != Sandbox.namespace(of: "self"),
+            let users = Sandbox.namespace("user", of: program),
+            users == Sandbox.namespace("user", of: "self")
+        else { return nil }
+        return Sandbox(process: 0, namespace: namespace)
+    }
+
+    /// What a running container uses and has used; `nil` when it does not run.
+    func sample(of paths: ContainerPaths) -> UsageSample? {
+        guard !cgroups.isUsable else { return cgroups.sample(of: paths.group) }
+        let found = all(of: paths).compactMap { ProcessUsage($0) }
+        guard !found.isEmpty else { return nil }
+        let memory = found.reduce(0) { $0 &+ $1.memoryBytes }
+        let usage = ResourceUsage(
+            cpuMicroseconds: found.reduce(0) { $0 &+ $1.cpuMicroseconds }, memoryPeakBytes: memory,
+            readBytes: found.reduce(0) { $0 &+ $1.readBytes },
+            writtenBytes: found.reduce(0) { $0 &+ $1.writtenBytes })
+        return UsageSample(
+            usage: usage, memoryBytes: memory, processCount: UInt32(clamping: found.count))
+    }
+
+    /// What an ended container has used; `nil` when nobody has counted.
+    func usage(of paths: ContainerPaths) -> ResourceUsage? {
+        cgroups.isUsable ? cgroups.sample(of: paths.group)?.usage : nil
+    }
+
+    /// Whether a failure goes with a kill for lack of memory.
+    ///
+    /// Only the container's own count is evidence. On cgroup v1 the kernel notifies every task in
+    /// the shared cgroup, so the monitor also marks those that were spared.
+    func ranOutOfMemory(_ paths: ContainerPaths, code: Int32) -> Bool {
+        // Without a group of its own the monitor sees what befalls others.
+        guard code != 0, cgroups.isUsable else { return false }
+        // Members have their own verdicts in the log, unless `magpie-chunk` itself was killed.
+        guard code == 128 + SIGKILL || paths.memberCount == nil else { return false }
+        return cgroups.outOfMemoryKills(in: paths.group) > 0
+    }
+
+    // MARK: Ending
+
+    func signal(_ paths: ContainerPaths, _ signal: Int32) {
+        guard let sandbox = paths.sandbox, let process = paths.program else { return }
+        kill(process, signal)
+        // Who was killed is not to stay frozen: in a v1 group the kill would wait for the thaw.
+        if signal == SIGKILL { cgroups.endFrozen(paths.group, where: sandbox.contains) }
+    }
+
+    /// Ends all processes of a container, those too that are stopped or frozen: the first
+    /// process of a PID namespace takes all others with it.
+    func endAll(_ paths: ContainerPaths) {
+        guard let sandbox = paths.recordedSandbox else { return }
+        sandbox.kill()
+        cgroups.endFrozen(paths.group, where: sandbox.contains)
+        sandbox.end()
+    }
+
+    /// Kills a container without waiting for its queue or its end; keeps the cause for a later daemon.
+    func killAtOnce(_ paths: ContainerPaths, because cause: EndCause) {
+        guard !Files.exists(paths.exitFile), let sandbox = paths.sandbox else { return }
+        // The program first, which must not see its children die and exit in its own way. The rest
+        // need not wait until the first process of the namespace gets a core.
+        if let program = paths.program { kill(program, SIGKILL) }
+        sandbox.kill()
+        for process in all(of: paths) where sandbox.contains(process) {
+            kill(process, SIGKILL)
+        }
+        // A cause of the core's, such as a cancel, stands.
+        guard !Files.exists(paths.endCauseFile) else { return }
+        try? Files.write(text: cause.rawValue, to: paths.endCauseFile)
+    }
+
+    /// Ends those processes of a container of which this is true, until there are none.
+    func end(of paths: ContainerPaths, where isMeant: (ContainerProcess) -> Bool) {
+        for round in 0..<Self.endRoundsMax {
+            let living = all(of: paths).compactMap { ContainerProcess($0) }.filter(\.isAlive)
+            let found = living.filter(isMeant)
+            let mayBeMissed =
+                round < Self.namelessRoundsMax && living.contains(where: \.isNameless)
+            if found.isEmpty, !mayBeMissed { return }
+            let sandbox = paths.sandbox
+            for process in found where sandbox?.contains(process.id) == true {
+                kill(process.id, SIGKILL)
+            }
+            usleep(1_000)
+        }
+    }
+}

@@ -1,0 +1,72 @@
+import CShims
+import Foundation
+import Glibc
+import Model
+
+/// Calls the OCI runtime.
+struct ContainerRuntime {
+    let configuration: RunnerConfiguration
+    let processes: ContainerProcesses
+    let sealed: SealedRuntime
+
+    /// The launcher's first options.
+    ///
+    /// Without a cgroup around them, each process of a task competes with the daemon for the CPU.
+    var priorityOptions: [String] { processes.cgroups.isUsable ? [] : ["--nice"] }
+
+    /// Options that come before the runtime's command.
+    var options: [String] {
+        let root = "--root=\(configuration.runDirectory)/runtime"
+        // runc knows no such option; its default is the same.
+        return configuration.isRunc
+            ? [root]
+            : [root, "--cgroup-manager=\(processes.cgroups.isUsable ? "cgroupfs" : "disabled")"]
+    }
+
+    /// Lets the program of a container go; returns the runtime's objection, if it has one.
+    func start(_ paths: ContainerPaths) throws(RunnerError) -> ContainerFailure? {
+        // A container that dies in this moment leaves the runtime waiting for it.
+        // runc sees that by itself.
+        let witness =
+            configuration.isRunc
+            ? -1 : paths.recordedSandbox.map { magpie_pidfd_open($0.process) } ?? -1
+        defer { if witness >= 0 { close(witness) } }
+        let result = try Spawner.run(
+            sealed.path, options + ["start", "\(paths.id)"], witness: witness)
+        // A short program, and its namespace, may be gone before the runtime has come to its own end.
+        return result.code == 0 || paths.wasStarted ? nil : Self.failure(result.output, "start")
+    }
+
+    /// Ends all processes of a container whose monitor can't be relied on.
+    func destroy(_ paths: ContainerPaths) {
+        processes.endAll(paths)
+        for process in processes.all(of: paths) { kill(process, SIGKILL) }
+        delete(paths)
+    }
+
+    /// Has the runtime remove what it has of a container, and run its `poststop` hooks.
+    func delete(_ paths: ContainerPaths) {
+        _ = try? Spawner.run(configuration.runtime, options + ["delete", "--force", "\(paths.id)"])
+    }
+
+    /// Tells a command that can't be run from a runtime that can't run it.
+    static func failure(_ output: String, _ operation: String) -> ContainerFailure {
+        let line = output.split(separator: "\n").last.map(String.init) ?? "no reason given"
+        // Inside the container's namespaces crun writes its log entries to standard error.
+        let entry = (try? JSONSerialization.jsonObject(with: Data(line.utf8))) as? [String: Any]
+        let text = entry?["msg"] as? String ?? line
+        if text.contains("executable file") && text.contains("not found") {
+            return ContainerFailure(code: 127, message: text)
+        }
+        if text.contains("ermission denied") || text.contains("xec format error") {
+            return ContainerFailure(code: 126, message: text)
+        }
+        return ContainerFailure(
+            "the container runtime could not \(operation) the container: \(text)")
+    }
+}
+
+extension ContainerFailure {
+    /// A failure with the code 125: the container's, not its program's.
+    init(_ message: String) { self.init(code: 125, message: message) }
+}

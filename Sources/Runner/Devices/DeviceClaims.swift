@@ -1,0 +1,109 @@
+import Foundation
+import Model
+
+/// Keeps the assignment of devices with the containers, and checks it against their processes.
+///
+/// An exit is reported five seconds after the kill at the latest, but a process that hangs in a driver
+/// can outlast that. Its container then stays, and its devices go to nobody else.
+final class DeviceClaims: @unchecked Sendable {
+    private let runtime: ContainerRuntime
+    private let isOver: @Sendable (ContainerID) -> Bool
+    private let lock = NSLock()
+    private var current: DeviceInventory
+    private var records: [ContainerID: DeviceRecord] = [:]
+
+    init(runtime: ContainerRuntime, isOver: @escaping @Sendable (ContainerID) -> Bool) {
+        self.runtime = runtime
+        self.isOver = isOver
+        current = runtime.configuration.devices
+    }
+
+    var inventory: DeviceInventory { lock.withLock { current } }
+
+    /// Gives a container the devices that the core has chosen, and returns their edits.
+    ///
+    /// - Throws: `EarlyEnd` when the node cannot give them now; the task is not at fault.
+    func claim(_ devices: [Device], for paths: ContainerPaths) throws -> DeviceEdits {
+        guard !devices.isEmpty else { return DeviceEdits() }
+        lock.lock()
+        defer { lock.unlock() }
+        let entries = try devices.map { device in
+            guard let entry = current.offered.first(where: { $0.device == device })
+            else { throw EarlyEnd(.declined("the node has no device \(device.name)")) }
+            return entry
+        }
+        let edits: DeviceEdits
+        do {
+            edits = try DeviceEdits(for: entries)
+        } catch {
+            throw EarlyEnd(.declined(error.description))
+        }
+        for (id, other) in records {
+            guard let device = other.devices(in: current).first(where: devices.contains),
+                !isOver(id) || hasProcesses(ContainerPaths(id, runtime.configuration))
+            else { continue }
+            throw EarlyEnd(
+                .declined("processes of task \(id.task) still hold the device \(device.name)"))
+        }
+        records[paths.id] = DeviceRecord(
+            nodes: Set(entries.flatMap(\.exclusiveNodes)),
+            hasCleanup: edits.hooks.contains { $0.stage == "poststop" })
+        return edits
+    }
+
+    func replaceInventory(with newer: DeviceInventory) -> [ContainerID: [Device]] {
+        lock.withLock {
+            current = newer
+            return records.mapValues { $0.devices(in: newer) }
+        }
+    }
+
+    /// Writes the assignment to disk, for the next daemon; call it before the container has a process.
+    func record(groups: @autoclosure () -> [UInt32], _ paths: ContainerPaths) throws(RunnerError) {
+        guard var record = record(of: paths) else { return }
+        record.groups = groups()
+        try record.write(to: paths)
+    }
+
+    /// Declines a container that a device's hook kept from being made: a node with a broken driver must
+    /// not fail the whole queue.
+    func checkHooks(after failure: ContainerFailure, _ paths: ContainerPaths) throws(EarlyEnd) {
+        // The words of crun, and of runc.
+        guard record(of: paths) != nil, failure.code != 127,
+            failure.message.contains("executing hook") || failure.message.contains("hook #")
+        else { return }
+        let output = Files.text(paths.hookLog)?.split(separator: "\n").last
+        let cause = failure.message + (output.map { ": \($0)" } ?? "")
+        throw EarlyEnd(.declined("a hook of the device's CDI spec failed: \(cause)"))
+    }
+
+    /// Takes over the assignment of an earlier daemon; returns the devices by their present names.
+    func adopt(_ paths: ContainerPaths) -> [Device] {
+        guard let record = DeviceRecord.read(paths, inventory) else { return [] }
+        lock.withLock { records[paths.id] = record }
+        if isOver(paths.id) { clean(paths) }
+        return record.devices(in: inventory)
+    }
+
+    /// Has the runtime run the `poststop` hooks now, and not when the next task has the devices.
+    func clean(_ paths: ContainerPaths) {
+        if record(of: paths)?.hasCleanup == true { runtime.destroy(paths) }
+    }
+
+    /// Kills what is left of a container with devices; returns whether some of it still holds them.
+    func areStuck(in paths: ContainerPaths) -> Bool {
+        guard record(of: paths) != nil, hasProcesses(paths) else { return false }
+        runtime.processes.endAll(paths)
+        return hasProcesses(paths)
+    }
+
+    func release(_ id: ContainerID) { lock.withLock { records[id] = nil } }
+
+    private func record(of paths: ContainerPaths) -> DeviceRecord? {
+        lock.withLock { records[paths.id] }
+    }
+
+    private func hasProcesses(_ paths: ContainerPaths) -> Bool {
+        !runtime.processes.all(of: paths).isEmpty
+    }
+}

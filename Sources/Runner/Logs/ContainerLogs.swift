@@ -1,0 +1,154 @@
+import Dispatch
+import Model
+
+/// The logs on this node: read while they are written, stored as trees afterwards, and deleted in time.
+struct ContainerLogs {
+    /// How long a monitor may take to write the last output of a container that was destroyed.
+    private static let flushTimeMillisecondsMax: Int32 = 2_000
+
+    private let configuration: RunnerConfiguration
+    private let life: @Sendable (ContainerID) -> ContainerLife
+    private let rotator: LogRotator
+    private let packer: LogPacker
+    private let ended: EndedLogs
+    private let retained = RetainedLogs()
+    private let changes = LogChanges()
+    /// Files are read on threads that may block.
+    private let reading = DispatchQueue(label: "magpie.logs", attributes: .concurrent)
+
+    init(
+        _ configuration: RunnerConfiguration, rotator: LogRotator, packer: LogPacker,
+        life: @escaping @Sendable (ContainerID) -> ContainerLife
+    ) {
+        (self.configuration, self.life) = (configuration, life)
+        (self.rotator, self.packer) = (rotator, packer)
+        ended = EndedLogs(configuration, packer: packer)
+    }
+
+    func read(
+        _ id: ContainerID, from start: LogStart, waitAtMost: Duration
+    ) async -> LogChunk? {
+        let clock = ContinuousClock()
+        let end = clock.now + waitAtMost
+        var start = start
+        var begin: LogCursor?
+        while true {
+            let seen = changes.count(of: id)
+            let place = start
+            let found = await withCheckedContinuation { continuation in
+                reading.async { continuation.resume(returning: readOnce(id, from: place)) }
+            }
+            guard var chunk = found else { return nil }
+            rotator.withFollowers { $0.read(chunk, of: id, from: place, at: clock.now) }
+            // Several looks are one excerpt, as long as nothing is missing between them.
+            if let begin, chunk.begin == start.fallback { chunk.begin = begin }
+            begin = chunk.begin
+            let isWaitOver = clock.now >= end || Task.isCancelled
+            if !chunk.entries.isEmpty || chunk.isEnd || isWaitOver { return chunk }
+            // What was counted from the end is settled by the first look.
+            if case .newest = start {
+                start = .newest(after: chunk.next)
+            } else {
+                start = .at(chunk.next)
+            }
+            await changes.wait(for: id, since: seen, atMost: end - clock.now)
+        }
+    }
+
+    private func readOnce(_ id: ContainerID, from start: LogStart) -> LogChunk? {
+        let directory = ContainerPaths(id, configuration).log
+        let chunk = LogReader(directory: directory).read(from: start, isOver: isOver(id))
+        // Checked afterwards, since it may be removed meanwhile. One that is being made will have a log.
+        if Files.isDirectory(directory) || life(id).expectsLog { return chunk }
+        guard ended.wasEmpty(id) else { return nil }
+        return LogChunk(entries: [], begin: .beginning, next: .beginning, isEnd: true)
+    }
+
+    /// Whether nothing more will be written into a container's log, also where the disk has not taken
+    /// in the mark that says so.
+    private func isOver(_ id: ContainerID) -> Bool {
+        let life = life(id)
+        if life.isPastCreation { return life.isOver }
+        // A bundle is made before its log: one that is missing was removed, or the machine has restarted.
+        let paths = ContainerPaths(id, configuration)
+        return Files.exists(paths.log) && !Files.exists(paths.bundle)
+    }
+
+    // MARK: A container's life
+
+    /// Takes note of a log; returns an older one that is too many now.
+    func keep(_ id: ContainerID) -> ContainerID? { retained.add(id) }
+
+    /// A log has grown; on the watcher's thread.
+    func changed(_ id: ContainerID) {
+        changes.tell(id)
+        rotator.changed(id)
+    }
+
+    /// A container's end was told.
+    func end(_ id: ContainerID) {
+        changes.tell(id)
+        rotator.trimSoon(id)
+    }
+
+    /// Stores a container's log; `nil` when it is empty, or could not be stored.
+    func store(_ paths: ContainerPaths) -> FileTree? {
+        // The monitor writes the exit file after the last output.
+        if !Files.exists(paths.exitFile), Files.exists(paths.startedMark),
+            let monitor = paths.monitor
+        {
+            Spawner.awaitEnd(of: monitor, millisecondsMax: Self.flushTimeMillisecondsMax) { true }
+        }
+        guard LogReader(directory: paths.log).sizeBytes > 0 else { return nil }
+        defer { rotator.trimSoon(paths.id) }
+        return packer.store(paths, settle: rotator.settle)
+    }
+
+    /// A container is removed; its log stays until it expires.
+    func outlive(_ paths: ContainerPaths) {
+        LogReserves.release("\(paths.log)/log")
+        changes.forget(paths.id)
+        ended.add([paths.id])
+    }
+
+    /// Deletes a log; returns those of the task's earlier attempts, which are to go too.
+    func remove(_ id: ContainerID) -> [ContainerID] {
+        let earlier = retained.remove(upTo: id)
+        ended.remove(id)
+        changes.forget(id)
+        rotator.withFollowers { $0.forget(id) }
+        return earlier
+    }
+
+    /// Deletes the raw logs that are due at this time, and returns them.
+    func expire(at now: WallTime) -> [ContainerID] {
+        let deleted = ended.expire(at: now) { id in
+            rotator.withFollowers { $0.place(in: id, at: .now) != nil }
+        }
+        for id in deleted {
+            retained.forget(id)
+            rotator.withFollowers { $0.forget(id) }
+        }
+        return deleted
+    }
+
+    /// Takes note of an earlier daemon's raw logs; returns those that are too many.
+    func adopt(ofContainers known: Set<ContainerID>, sweep: BlockingQueue) -> [ContainerID] {
+        let directory = "\(configuration.dataDirectory)/logs"
+        let names = Files.names(in: directory)
+        for name in names where name.hasSuffix(EndedLogs.removedSuffix) {
+            sweep.add { Files.remove("\(directory)/\(name)") }
+        }
+        let ids = names.compactMap { ContainerID($0) }
+        for id in ids {
+            let paths = ContainerPaths(id, configuration)
+            if !known.contains(id), !Files.exists(paths.endedMark) { paths.markLogEnded() }
+            rotator.expectFollowersAgain(of: paths)
+        }
+        sweep.add { ended.add(ids.filter { !known.contains($0) }) }
+        return ids.compactMap(keep)
+    }
+
+    /// Nobody waits for output any more.
+    func releaseReaders() { changes.releaseAll() }
+}

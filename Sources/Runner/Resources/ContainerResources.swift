@@ -1,0 +1,100 @@
+import Foundation
+import Glibc
+import Model
+
+/// Sets resources aside for containers, checks their limits, and has them watched while they run.
+struct ContainerResources {
+    let runtime: ContainerRuntime
+    let tasks: TaskPool
+    let quota: DiskQuota
+    let watch: ResourceWatch?
+
+    private var cgroups: Cgroups { runtime.processes.cgroups }
+
+    /// Sets a task's memory aside, if it named any.
+    func reserveMemory(of spec: TaskSpec, for id: ContainerID) throws(EarlyEnd) {
+        if spec.unnamedLimits.contains(.memory) { return }
+        if tasks.reserve(spec.resources.memoryBytes, for: id) { return }
+        throw EarlyEnd(
+            .declined(
+                "not enough free memory on the node: running tasks use the memory that this task needs"
+            ))
+    }
+
+    /// Counts and watches a container of an earlier daemon.
+    func adopt(_ paths: ContainerPaths) {
+        tasks.adopt(paths)
+        watch?.begin(paths, isAdopted: true)
+    }
+
+    /// Gives back what a container had; repeating it is harmless.
+    func release(_ id: ContainerID) {
+        watch?.end(id)
+        tasks.release(id)
+    }
+
+    /// Refuses a container whose limits don't hold, or says so when its task takes that.
+    ///
+    /// Limits are read back once a container is made: one that the kernel did not take would be none.
+    func checkLimits(_ spec: TaskSpec, _ paths: ContainerPaths, _ notes: inout [String])
+        throws(ContainerFailure)
+    {
+        tasks.limitCPU()
+        let missing = unenforced(spec, paths)
+        if let note = watch?.processes.limit(paths.group, of: spec) {
+            notes.append(note)
+            if !spec.unnamedLimits.contains(.pids) { warn(note, in: paths) }
+        }
+        guard !missing.isEmpty else { return }
+        let list = missing.joined(separator: ", ")
+        guard spec.options.isBestEffort || (!cgroups.isUsable && !spec.asksForLimits) else {
+            runtime.destroy(paths)
+            throw ContainerFailure(
+                "this node cannot enforce the task's limits: \(list); use another node, or "
+                    + "pass --best-effort")
+        }
+        notes.append("limits not enforced on this node: \(list)")
+    }
+
+    /// Begins the error output of a container that is made, and not yet started, with a warning.
+    private func warn(_ text: String, in paths: ContainerPaths) {
+        let time = Date().ISO8601Format().dropLast() + ".000000000+00:00"
+        let line = "\(time) stderr F magpie: \(text)\n"
+        Files.send(line.utf8, to: "\(paths.log)/log", flags: O_APPEND)
+    }
+
+    /// The limits that the kernel does not enforce as they were asked for.
+    private func unenforced(_ spec: TaskSpec, _ paths: ContainerPaths) -> [String] {
+        let group = paths.group
+        let page = UInt64(sysconf(Int32(_SC_PAGESIZE)))
+        let memory = max(spec.resources.memoryBytes / page * page, page)
+        var missing: [String] = []
+        if spec.unnamedLimits.contains(.memory), cgroups.isUsable {
+            do throws(TaskPool.Failure) {
+                try tasks.share(with: paths.id, group: group)
+                // A member of a chunk fails alone.
+                if spec.chunk?.hasSeveralMembers != true { cgroups.killAsOne(group) }
+            } catch {
+                missing.append("memory")
+            }
+        } else if !holds(cgroups.memoryLimit(of: group), memory) {
+            missing.append("memory")
+        } else if cgroups.isSwapping,
+            !holds(cgroups.memoryAndSwapLimit(of: group), memory)
+        {
+            missing.append("swap")
+        }
+        if cgroups.pidsLimit(of: group) != UInt64(spec.pidsLimit) { missing.append("processes") }
+        let cores = BundleWriter.quota(of: spec.resources, period: 100_000) / 100
+        let needsQuota = !spec.unnamedLimits.contains(.cpu) || !cgroups.isUsable
+        if needsQuota, !holds(cgroups.cpuLimit(of: group), UInt64(cores)) {
+            missing.append("CPU")
+        }
+        if spec.options.diskBytes != nil, !quota.isEnforced { missing.append("disk") }
+        return missing
+    }
+
+    private func holds(_ limit: UInt64?, _ wanted: UInt64) -> Bool {
+        limit.map { $0 <= wanted } ?? false
+    }
+}

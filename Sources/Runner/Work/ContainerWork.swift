@@ -1,0 +1,130 @@
+import Model
+
+/// A container's files: `/work` and a chunk's members are put in place before it runs, and its outputs
+/// are stored afterwards.
+struct ContainerWork {
+    private let bundles: BundleWriter
+    private let quota: DiskQuota
+    private let blobs: BlobStore
+    private let inputs: WorkInputs
+    private let chunks: ChunkStager
+    private let folders: WorkFolders
+    private let outputs: WorkOutputs
+
+    init(
+        bundles: BundleWriter, quota: DiskQuota, blobs: BlobStore, storing: LargeJobLimit
+    ) throws(RunnerError) {
+        (self.bundles, self.quota, self.blobs) = (bundles, quota, blobs)
+        let data = bundles.configuration.dataDirectory
+        inputs = WorkInputs(blobs: blobs, dataDirectory: data)
+        chunks = ChunkStager(blobs: blobs, program: bundles.configuration.chunkProgram)
+        folders = try WorkFolders(bundles.configuration)
+        outputs = WorkOutputs(blobs: blobs, folders: folders, limit: storing, dataDirectory: data)
+    }
+
+    /// A command is queued: a kill must reach the unpacking of inputs, which holds the queue.
+    func willPerform(_ command: ContainerCommand, on id: ContainerID) {
+        if case .create(let spec, _) = command, spec.files != nil { inputs.expect(id) }
+        if command == .kill { inputs.abandon(id) }
+    }
+
+    func didPerform(_ command: ContainerCommand, on id: ContainerID) {
+        if case .create = command { inputs.forget(id) }
+    }
+
+    /// Puts a container's files in place, and returns its final plan; blocks.
+    ///
+    /// - Throws: `EarlyEnd` when it is known whose fault a failure is.
+    func stage(
+        _ plan: ContainerPlan, chunk: ChunkSpec?, _ paths: ContainerPaths, _ notes: inout [String]
+    ) throws -> ContainerPlan {
+        var plan = plan
+        do {
+            if plan.work != nil {
+                plan = try stageFiles(plan, paths)
+                if let notice = paths.work.inputNotice { notes.insert(notice, at: 0) }
+            }
+            return try chunk.map { try stageMembers(of: $0, plan, paths) } ?? plan
+        } catch let failure as WorkInputs.Failure {
+            switch failure {
+            case .task(let message): throw EarlyEnd(.failed(ContainerFailure(message)))
+            case .declined(let reason): throw EarlyEnd(.declined(reason))
+            case .node(let reason): throw EarlyEnd(.vanished(reason))
+            }
+        }
+    }
+
+    /// Stores an ended container's files, and reads its members' results; blocks.
+    func store(_ files: TaskFiles?, _ paths: ContainerPaths) -> AttemptOutputs {
+        let results = ChunkResults(paths: paths)
+        var stored = AttemptOutputs()
+        if let files, Files.exists(paths.workPin), paths.wasStarted {
+            stored = outputs.store(paths.id, files)
+            stored.overwritten = results.overwrittenFiles(among: stored.files, in: blobs)
+            stored.inputNotice = paths.work.inputNotice
+        }
+        stored.failedMembers = results.failedMembers()
+        return stored
+    }
+
+    func snapshot(
+        of id: ContainerID, _ files: TaskFiles, path: String?,
+        _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
+    ) {
+        outputs.snapshot(id, files, path: path, handler)
+    }
+
+    /// Removes what is in a container's `/work`, once nobody reads it.
+    func removeFiles(_ paths: ContainerPaths) {
+        folders.change(paths.id) { Files.remove(paths.work.root) }
+    }
+
+    /// Removes a container's layer, of which `/work` is a part, once nobody reads that.
+    func removeLayer(_ paths: ContainerPaths) {
+        folders.change(paths.id) { Files.remove(paths.layer) }
+    }
+
+    /// Frees the disk of what a container has written, and of kept folders.
+    func emptyLayer(_ paths: ContainerPaths) {
+        // What is beside it is small, and needed to lift its quota.
+        Files.remove("\(paths.layer)/upper")
+        removeFiles(paths)
+        discardKept(upTo: paths.id)
+        folders.freeDiskSpace(olderThan: .zero)
+    }
+
+    func discardKept(upTo id: ContainerID) { folders.discard(upTo: id) }
+
+    /// Removes kept folders that have filled the disk for too long.
+    func expireKept() { folders.freeDiskSpace(olderThan: WorkFolders.fullDiskTimeMax) }
+
+    /// Fills a container's `/work`, and checks its program.
+    private func stageFiles(_ plan: ContainerPlan, _ paths: ContainerPaths) throws -> ContainerPlan
+    {
+        try quota.limitLayer(plan.spec, paths)
+        let quotaBytes = quota.isEnforced ? plan.spec.options.diskBytes : nil
+        try inputs.fill(paths.work, for: plan, id: paths.id, quotaBytes: quotaBytes)
+        // All chunks get the same inputs, and every node keeps each chunk's result in memory.
+        if plan.spec.chunk?.number ?? 0 > 0 { Files.remove(paths.work.inputNoticeFile) }
+        // Links among the inputs decide where the mounts below /work end up.
+        let plan = try plan.mountingWork(paths.work, for: plan.spec)
+        try bundles.checkProgram(plan)
+        try paths.work.finish(plan)
+        return plan
+    }
+
+    /// Has a container run a chunk's members.
+    private func stageMembers(
+        of chunk: ChunkSpec, _ plan: ContainerPlan, _ paths: ContainerPaths
+    ) throws -> ContainerPlan {
+        let staged = try inputs.perform("prepare the chunk's members", paths) {
+            try chunks.stage(chunk, plan, paths)
+        }
+        // `magpie-chunk` reports a missing program by itself.
+        guard plan.hasEntryAsProgram, staged.ownFiles.isEmpty else { return staged }
+        var plain = staged
+        plain.spec.arrayRole = nil
+        try bundles.checkProgram(plain)
+        return staged
+    }
+}

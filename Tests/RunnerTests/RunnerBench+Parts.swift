@@ -1,0 +1,19 @@
+@testable import Runner
+
+/// The runner's components, for tests that hold one up or look into it.
+extension RunnerBench {
+    /// The runner's field of this type; its fields are private.
+    func part<Part>(_ type: Part.Type) -> Part {
+        for case let part as Part in Mirror(reflecting: runner).children.map(\.value) {
+            return part
+        }
+        preconditionFailure("the runner has no \(type)")
+    }
+
+    var table: ContainerTable { part(ContainerTable.self) }
+    var runtime: ContainerRuntime { part(ContainerRuntime.self) }
+    var resources: ContainerResources { part(ContainerResources.self) }
+    var janitor: ContainerJanitor { part(ContainerJanitor.self) }
+    var rotator: LogRotator { part(LogRotator.self) }
+    var cgroups: Cgroups { runtime.processes.cgroups }
+}
