@@ -160,7 +160,7 @@ struct TableCluster {
 
     /// Whether all replicas have the same fingerprints.
     var isConverged: Bool {
-        replicas.allSatisfy { $0.contentFingerprint == replicas[0].contentFingerprint }
+        replicas.allSatisfy { $0.table.contentFingerprint == replicas[0].table.contentFingerprint }
     }
 
     mutating func resetCounters() {

@@ -7,7 +7,7 @@ package import Model
 /// The same events always give the same effects. The daemon's driver and the simulator are the two
 /// interpreters. `Node` only routes; the rules are in two kinds of parts:
 ///
-/// - Four replicated protocols (`membership`, `table`, `lock`, `images`) take events and give
+/// - Four replicated protocols (`membership`, `replica`, `lock`, `images`) take events and give
 ///   effects. `Routing/` has a switch for each that says whom an effect concerns.
 /// - Local components (`scheduler`, `supervisor`, …) own their state, get what they read as
 ///   parameters, and return a list of `Action`s.
@@ -23,32 +23,40 @@ package struct Node: Sendable {
 
     // The replicated protocols.
     var membership: Membership
-    var table: TableReplica
+    var replica: TableReplica
     var lock: LockNode
     var images: ImageReplica
 
     // The local components.
     var scheduler: Scheduler
     var arrays: TaskArrays
+    var sweep = CollectionSweep()
     var schedules: Schedules
     var gate: StartGate
     var supervisor: ContainerSupervisor
     var lease: LeaseKeeper
     var writes: PendingWrites
+    var bulkCancels = BulkCancels()
     var queries: TaskQueries
     var logs: LogService
     var trees: TreeService
+    var snapshots: Snapshots
     var features: FeatureGate
     var lifecycle: Lifecycle
     var admin: ClusterAdmin
     var warnings: OperatorWarnings
+    var troubleWatch = TroubleWatch()
 
     // What the parts share, and what connects them.
     var clock: NodeClock
     var random: SeededGenerator
     var queryCounter: QueryCounter
-    var pending = PendingWork()
+    var tickets = DiskTickets()
+    var effects = EffectQueue()
     var feed = MembershipFeed()
+
+    /// What components read of the task table; lent, since a copy would retain each of its parts.
+    var table: TaskTable { _read { yield replica.table } }
 
     /// Restores a node from its disk, or makes a new one.
     ///
@@ -61,9 +69,10 @@ package struct Node: Sendable {
         self.configuration = configuration
         membership = try .boot(boot, configuration, origin, seed: random.next(), at: now)
         let id = membership.id
-        table = TableReplica(
+        replica = TableReplica(
             node: id, bootID: boot.bootID, restored: boot.image,
             configuration: TableConfiguration(of: configuration), seed: random.next(), at: now)
+        let table = replica.table
         let isCopy = LockNode.isCopyWithoutVote(
             boot.image, of: id, on: boot.machine, mutation: configuration.lock.mutation)
         do {
@@ -92,6 +101,7 @@ package struct Node: Sendable {
         clock = NodeClock(boot.wallTime, configuration, at: now)
         queryCounter = QueryCounter(using: &random)
         trees = TreeService(node: id, configuration, table, counter: queryCounter)
+        snapshots = Snapshots(node: id, timing: BlobTiming(profile: configuration.profile))
         features = FeatureGate(level: configuration.features, restored: boot.image)
         self.random = random
         membership.requiredFeatures = min(trees.index.requiredFeatures, configuration.features)
@@ -112,16 +122,14 @@ package struct Node: Sendable {
         }
         // Claims end in many ways; only here are all of them accounted for.
         if lifecycle.isHandingOver { continueLeaving(at: now, emit: emit) }
-        guard lifecycle.drain.hasWork, !isSuspended else { return }
-        let actions = lifecycle.continueDraining(Drain.Context(of: self, at: now))
-        perform(actions, at: now, emit: emit)
+        if lifecycle.drain.hasWork, !isSuspended { continueDraining(at: now, emit: emit) }
     }
 
     /// When the node next wants `.deadlineReached`, if ever.
     package var nextDeadline: Instant? {
         var next = membership.nextDeadline
         guard !isSuspended else { return next }
-        next.bringForward(to: table.nextDeadline)
+        next.bringForward(to: replica.nextDeadline)
         next.bringForward(to: lock.nextDeadline)
         next.bringForward(to: images.nextDeadline)
         next.bringForward(to: clock.nextDeadline)
@@ -169,9 +177,9 @@ package struct Node: Sendable {
             perform(schedules.loaded(name, rules, at: now), at: now, emit: emit)
         case .pressure(let pressure):
             scheduler.pressureReported(pressure)
-            pending.tickets.watch(at: now)
+            tickets.watch(at: now)
             announceTroubles(at: now, emit: emit)
-            if arrays.sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
+            if sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
             let lost = ReleasedClaims.markLost(scheduler.holders, table, membership, lock)
             perform(lost, at: now, emit: emit)
             sendFutureMessages(at: now, emit: emit)
@@ -192,7 +200,7 @@ package struct Node: Sendable {
         func isDue(_ deadline: Instant?) -> Bool { deadline.map { $0 <= now } ?? false }
         if isDue(membership.nextDeadline) { gossip(.deadlineReached, at: now, emit: emit) }
         guard !isSuspended else { return }
-        if isDue(table.nextDeadline) { table(.deadlineReached, at: now, emit: emit) }
+        if isDue(replica.nextDeadline) { table(.deadlineReached, at: now, emit: emit) }
         if isDue(lock.nextDeadline) { lock(.deadlineReached, at: now, emit: emit) }
         if isDue(images.nextDeadline) { images(.deadlineReached, at: now, emit: emit) }
         while let timer = clock.popExpired(at: now) {
@@ -208,14 +216,14 @@ package struct Node: Sendable {
         case .supervisor(let timer):
             supervisor.expired(timer, executionContext(at: now), table, membership)
         case .ackWaitEnded(let task): writes.ackWaitEnded(task, at: now)
-        case .bulkCancel(let number): writes.bulk.advance(number, table, at: now)
+        case .bulkCancel(let number): bulkCancels.advance(number, table, at: now)
         case .gate(let timer): gate.expired(timer, table, scheduler.stealer.ring, at: now)
         case .schedules(let timer): schedules.expired(timer, table, at: now)
         case .queries(let timer): queries.expired(timer, membership)
         case .logs(let timer): logs.expired(timer, table, membership, &queryCounter, at: now)
         case .trees(let timer): trees.expired(timer, at: now)
-        case .snapshot(let id): trees.snapshots.expired(id, membership, at: now)
-        case .lifecycle(let timer): lifecycle.expired(timer, table, lock, membership)
+        case .snapshot(let id): snapshots.expired(id, membership, at: now)
+        case .lifecycle(let timer): lifecycle.expired(timer, replica, lock, membership)
         case .admin(let timer): admin.expired(timer, membership, lock, at: now)
         }
     }
@@ -225,7 +233,7 @@ package struct Node: Sendable {
     private mutating func persisted(
         _ ticket: PersistTicket, at now: Instant, emit: (NodeEffect) -> Void
     ) {
-        switch pending.tickets.redeem(ticket) {
+        switch tickets.redeem(ticket) {
         case .table(let ticket): table(.persisted(ticket), at: now, emit: emit)
         case .lock(let ticket): lock(.persisted(ticket), at: now, emit: emit)
         case .images(let ticket): images(.persisted(ticket, isDone: true), at: now, emit: emit)
@@ -241,7 +249,7 @@ package struct Node: Sendable {
         _ ticket: PersistTicket, reason: String, at now: Instant, emit: (NodeEffect) -> Void
     ) {
         perform(warnings.writeFailed(reason, at: now), at: now, emit: emit)
-        switch pending.tickets.redeem(ticket) {
+        switch tickets.redeem(ticket) {
         case .table(let ticket):
             table(.persistFailed(ticket), at: now, emit: emit)
             perform(supervisor.freeDiskSpace(), at: now, emit: emit)
@@ -266,7 +274,7 @@ package struct Node: Sendable {
         guard membership.isMember else { return }
         if isBootstrapping {
             let rows = membership.foundingRows + lock.foundingRows + lock.takeMachineMark()
-            emit(.persist(rows, pending.tickets.issue(for: .membership(nil))))
+            emit(.persist(rows, tickets.issue(for: .membership(nil))))
         }
         if table.damagedRows > 0 { emit(.observe(.damagedRows(table.damagedRows))) }
         // Before any task is offered, since its delay depends on this node's rank among the peers;
@@ -317,12 +325,21 @@ package struct Node: Sendable {
         perform(round.request, at: now, emit: emit)
     }
 
+    private mutating func continueDraining(at now: Instant, emit: (NodeEffect) -> Void) {
+        let context = Drain.Context(
+            supervisor: supervisor, lock: lock, replica: replica, trees: trees,
+            membership: membership,
+            hasSession: !lease.needsSession && lock.mayAcquire && lock.holdsLease(at: now),
+            isClaiming: scheduler.stealer.isAsking, wall: clock.wall.time(at: now), now: now)
+        perform(lifecycle.continueDraining(context), at: now, emit: emit)
+    }
+
     /// Takes the next steps of leaving, once neither this node nor the lock knows of a claim.
     private mutating func continueLeaving(at now: Instant, emit: (NodeEffect) -> Void) {
         guard supervisor.isEmpty, !scheduler.stealer.isAsking, !lock.hasClaims else { return }
         perform(trees.startHandover(at: now), at: now, emit: emit)
         guard trees.repair.isHandoverOver else { return }
-        perform(lifecycle.startHandover(table, trees, membership, at: now), at: now, emit: emit)
-        perform(lifecycle.finishHandover(table, membership, at: now), at: now, emit: emit)
+        perform(lifecycle.startHandover(replica, trees, membership, at: now), at: now, emit: emit)
+        perform(lifecycle.finishHandover(replica, membership, at: now), at: now, emit: emit)
     }
 }

@@ -149,7 +149,7 @@ import Testing
         for number in 0...8 { rig.finish(chunk: number) }
         #expect(rig.creates(of: plain).count == 1)
         #expect(rig.creates(of: PartNames(array: late).id(ofChunk: 0)).count == 1)
-        let obstacle = WaitReport(rig.node, at: rig.now).obstacleEverywhere(
+        let obstacle = rig.node.waits(at: rig.now).obstacleEverywhere(
             to: FileCluster.task(10))?.reason
         #expect(obstacle?.contains("gpu=yes") == true)
     }

@@ -75,7 +75,7 @@ import Testing
         obeyStops(in: cluster)
         cluster.run(for: .seconds(10))
         #expect((1...30).allSatisfy { cluster.state($0)?.isTerminal == true })
-        #expect(try cluster.node(0) { $0.gate.holds.count + $0.writes.bulk.count } == 0)
+        #expect(try cluster.node(0) { $0.gate.holds.count + $0.bulkCancels.count } == 0)
     }
 
     @Test func `a hold ends by itself when its node is lost`() throws {

@@ -45,8 +45,8 @@ import Testing
         bench.submit(1, at: 0)
         bench.close(1, at: 0)
         for second in 1...90 as ClosedRange<UInt64> { busySecond(second, of: &bench) }
-        #expect(bench.replicas[0].context.intervalCount >= count)
-        #expect(bench.replicas.allSatisfy { $0.record(task(1)) == nil })
+        #expect(bench.replicas[0].table.writes.context.intervalCount >= count)
+        #expect(bench.replicas.allSatisfy { $0.table.record(task(1)) == nil })
     }
 
     @Test func `contexts on both sides of a page's bound converge`() {
@@ -56,7 +56,8 @@ import Testing
             bench.submit(1, at: 0)
             bench.submit(2, at: 1)
             bench.settle(rounds: 60)
-            #expect(bench.replicas[0].context == bench.replicas[1].context)
+            #expect(
+                bench.replicas[0].table.writes.context == bench.replicas[1].table.writes.context)
             #expect(bench.isConverged)
         }
     }
@@ -66,23 +67,23 @@ import Testing
         bench.configuration.intervalsMax = 100
         for index in 0...1 { bench.restart(index) }
         addVoids(0..<50, to: 0, of: &bench)
-        #expect(bench.replicas[0].context.intervalCount == 50)
+        #expect(bench.replicas[0].table.writes.context.intervalCount == 50)
         addVoids(50..<51, to: 0, of: &bench)
-        #expect(bench.replicas[0].context.intervalCount == 50)
+        #expect(bench.replicas[0].table.writes.context.intervalCount == 50)
         // What touches an interval takes no room.
         let origin = Fingerprint.mix(7)
         let more = TableMessage.records(
             TableDeltas([]), voids: [(origin, 6...9)], isMore: false)
         bench.step(0, .received(more.encoded, from: TableBench.id(7)))
         bench.persistAll(0)
-        #expect(bench.replicas[0].context.contains(5...9, of: origin))
+        #expect(bench.replicas[0].table.writes.context.contains(5...9, of: origin))
         for index in 0...1 { bench.submit(UInt64(index), at: index) }
         bench.settle(rounds: 20)
-        let known = bench.replicas[0].context
-        #expect(known.contains(Dot(origin: bench.replicas[1].origin, sequence: 1)))
+        let known = bench.replicas[0].table.writes.context
+        #expect(known.contains(Dot(origin: bench.replicas[1].table.issuer.origin, sequence: 1)))
         #expect(bench.disks[0][.context]?.count == known.intervalCount)
         bench.restart(0)
-        #expect(bench.replicas[0].context == known)
+        #expect(bench.replicas[0].table.writes.context == known)
     }
 
     @Test func `dots without room are not claimed, and their records come all the same`() {
@@ -101,8 +102,8 @@ import Testing
             }
         }
         bench.persistAll(0)
-        #expect(bench.replicas[0].records.count == 40)
-        #expect(bench.replicas[0].context.intervalCount == 20)
+        #expect(bench.replicas[0].table.records.count == 40)
+        #expect(bench.replicas[0].table.writes.context.intervalCount == 20)
         #expect(bench.disks[0][.context]?.count ?? 0 <= 20)
         bench.attempt(3, token: 1, at: 1)
         bench.settle(rounds: 5)
@@ -119,12 +120,12 @@ import Testing
         for origin in 1...11 as ClosedRange<UInt64> { births.insert(1...1, of: origin) }
         let page = TableMessage.collected(DotPage(set: births), wantsReply: false)
         bench.step(0, .received(page.encoded, from: TableBench.id(7)))
-        #expect(bench.replicas[0].collected.intervalCount == 10)
+        #expect(bench.replicas[0].table.collected.intervalCount == 10)
         bench.submit(1, at: 0)
         bench.close(1, at: 0)
         bench.settle(rounds: 40)
         // Its origin has no interval yet, and there is no room for one.
-        #expect(bench.replicas[0].record(task(1))?.outcome != nil)
+        #expect(bench.replicas[0].table.record(task(1))?.outcome != nil)
         let next = BirthDot(origin: BootID(4), sequence: 2)
         var delta = TaskDelta(id: task(2), dots: [Dot(origin: 4, sequence: 9)])
         delta.submission = TaskRecord.Submission(
@@ -133,7 +134,7 @@ import Testing
         bench.step(0, .received(push.encoded, from: TableBench.id(7)))
         bench.close(2, at: 0)
         bench.settle(rounds: 40)
-        #expect(bench.replicas[0].record(task(2)) == nil)
-        #expect(bench.replicas[0].collected.intervals(of: 4) == [1...2])
+        #expect(bench.replicas[0].table.record(task(2)) == nil)
+        #expect(bench.replicas[0].table.collected.intervals(of: 4) == [1...2])
     }
 }

@@ -1,3 +1,4 @@
+import CRDT
 import Model
 import Testing
 
@@ -126,7 +127,7 @@ import Testing
         var bench = TableBench(seed: 1, count: 1)
         var graph = DependencyGraph(mutation: nil)
         func update(_ number: UInt64) -> [TaskID] {
-            let (task, table) = (TableBench.task(number), bench.replicas[0])
+            let (task, table) = (TableBench.task(number), bench.replicas[0].table)
             return graph.update(task, table.record(task), table).decided
         }
         // 1 to 4,096 are the parents of 5,000, which a chain of 10,000 follows; all of it waits for 1.
@@ -156,8 +157,9 @@ import Testing
         cluster.insert(2...2, at: 0) { _ in spec }
         cluster.run(for: .seconds(20))
         #expect(cluster.state(2) == (mutation == nil ? .queued : .failed))
-        cluster.drive(0) { node, _ in node.table.collect(BirthDot(origin: BootID(99), sequence: 1))
-        }
+        var births = DotSet()
+        births.insert(Dot(origin: 99, sequence: 1))
+        try cluster.tellCollected(births, from: 0, to: 0)
         cluster.run(for: .seconds(10))
         let status = try cluster.status(FileCluster.task(2), at: 0)
         #expect(status.state == .failed && status.reason.contains("\(parent) was removed"))

@@ -104,7 +104,7 @@ import Testing
         rig.step(.container(try #require(made), .declined("the hook has no driver")))
         #expect(rig.node.startFailure(of: Self.task(1)) == "the hook has no driver")
         // Other users see this.
-        let wait = WaitReport(rig.node, at: rig.now).wait(of: Self.task(1))
+        let wait = rig.node.waits(at: rig.now).wait(of: Self.task(1))
         #expect(wait?.kind == .backoff && wait?.reason.contains("driver") == false)
     }
 }

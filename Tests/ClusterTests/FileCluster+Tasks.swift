@@ -71,11 +71,14 @@ extension FileCluster {
 
     /// A node hears which births another has collected, and nothing else.
     func tellCollected(of source: Int, to index: Int) throws {
-        let births = try node(source) { $0.table.collected }
+        try tellCollected(node(source) { $0.table.collected }, from: source, to: index)
+    }
+
+    func tellCollected(_ births: DotSet, from source: Int, to index: Int) throws {
+        let message = TableMessage.collected(DotPage(set: births), wantsReply: false).encoded
+        let sender = try node(source) { $0.id }
         drive(index) { node, emit in
-            var effects: [TableEffect] = []
-            node.table.learnCollected(births, at: now) { effects.append($0) }
-            for effect in effects { node.apply(effect, at: now, emit: emit) }
+            node.table(.received(message, from: sender), at: now, emit: emit)
         }
     }
 }

@@ -6,7 +6,7 @@ import Testing
 
 extension FileCluster {
     func health(at index: Int = 0) throws -> ClusterHealth {
-        try node(index) { ClusterHealth(of: $0, at: now) }
+        try node(index) { $0.health(at: now) }
     }
 }
 
@@ -122,7 +122,7 @@ extension FileCluster {
         var rig = try NodeRig()
         rig.run(for: .seconds(2))
         func failures() -> [ClusterHealth.Finding.Code] {
-            ClusterHealth(of: rig.node, at: rig.now).findings.filter(\.isFailure).map(\.code)
+            rig.node.health(at: rig.now).findings.filter(\.isFailure).map(\.code)
         }
         rig.spaceAwaited = .raftLog
         _ = rig.ask(.submit(TaskSpec(command: ["true"]), id: FileCluster.task(1), ack: .copies(1)))
@@ -142,14 +142,14 @@ extension FileCluster {
     @Test func `a node without a quorum is not ready, except just after its start`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         func isReady() throws -> Bool {
-            try cluster.node(0) { ClusterHealth.unreadiness(of: $0, at: cluster.now) == nil }
+            try cluster.node(0) { $0.unreadiness(at: cluster.now) == nil }
         }
         var seen = [try isReady()]
         Self.stop(1, 2, in: cluster)
         seen.append(try isReady())
         try cluster.start(0)
         for _ in 0..<2 {
-            cluster.run(for: ClusterHealth.startGrace * 0.6)
+            cluster.run(for: Node.startGrace * 0.6)
             seen.append(try isReady())
         }
         #expect(seen == [true, false, true, false])

@@ -142,7 +142,7 @@ import Testing
         bench.step(1, .handOver)
         bench.submit(1, at: 0, copies: 3)
         bench.settle(rounds: 5)
-        #expect(bench.replicas[1].record(TableBench.task(1)) != nil)
+        #expect(bench.replicas[1].table.record(TableBench.task(1)) != nil)
         #expect(bench.copies[TableBench.task(1)] == 2)
         bench.step(1, .stay)
         bench.submit(2, at: 0, copies: 3)

@@ -124,7 +124,7 @@ extension FileCluster {
             let health = try cluster.health(at: index)
             #expect(health.findings.map(\.code) == [.noWorkers, .diskFailing])
             let wait = try cluster.node(index) {
-                WaitReport($0, at: cluster.now).wait(of: FileCluster.task(1))
+                $0.waits(at: cluster.now).wait(of: FileCluster.task(1))
             }
             #expect(wait?.reason.contains("node0, like 2 more, can't write") == true)
         }
@@ -184,7 +184,7 @@ extension FileCluster {
         cluster.submit(1, FileCluster.plain(), at: index)
         let health = try cluster.health(at: index)
         let wait = try cluster.node(index) {
-            WaitReport($0, at: cluster.now).wait(of: FileCluster.task(1))
+            $0.waits(at: cluster.now).wait(of: FileCluster.task(1))
         }
         #expect(health.findings.first?.code == .noQuorum && !health.canStartWork)
         for remedy in [health.findings.first?.remedy, wait?.remedy] {

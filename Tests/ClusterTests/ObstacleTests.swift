@@ -61,7 +61,7 @@ import Testing
 
     private func wait(at index: Int, in cluster: FileCluster) throws -> WaitReason {
         try #require(
-            try cluster.node(index) { WaitReport($0, at: cluster.now).wait(of: Self.task) })
+            try cluster.node(index) { $0.waits(at: cluster.now).wait(of: Self.task) })
     }
 
     private func verdicts(at index: Int, in cluster: FileCluster) throws -> [String] {
@@ -83,7 +83,7 @@ import Testing
         }
         try cluster.add()
         let doubt = try cluster.node(0) {
-            WaitReport($0, at: cluster.now).obstacleEverywhere(to: Self.task)
+            $0.waits(at: cluster.now).obstacleEverywhere(to: Self.task)
         }
         #expect(doubt == nil)
         cluster.run(for: .seconds(10)) { cluster.hasStarted(1) }

@@ -67,15 +67,15 @@ import Testing
         throws
     {
         var node = try sample().node
-        let table = TableSnapshot(of: node)
+        let table = node.tableSnapshot
         var own = AttemptRow(
             token: FencingToken(generation: 1, index: 99), session: SessionID(9), node: node.id,
             phase: .running)
         own.started = Self.time(60)
         let now = Instant(nanoseconds: 60_000_000_000)
-        node.table.writeAttempt(own, of: FileCluster.task(0xabc2), at: now)
-        node.table.writeAttempt(
-            own, ofChunk: ChunkID(array: FileCluster.task(0xabc3), number: 3), at: now)
+        node.replica.handle(.writeAttempt(FileCluster.task(0xabc2), own), at: now) { _ in }
+        let chunk = ChunkID(array: FileCluster.task(0xabc3), number: 3)
+        node.replica.handle(.writeChunkAttempt(chunk, own), at: now) { _ in }
         func found(in table: TableSnapshot, _ edit: (inout TaskSearch) -> Void) -> [UInt64] {
             var search = TaskSearch()
             edit(&search)
@@ -91,8 +91,8 @@ import Testing
         same(found(in: table) { $0.isArray = true }, [3])
         same(found(in: table) { ($0.isArray, $0.submitters) = (false, ["bob"]) }, [2])
         same(found(in: table) { $0.node = "one" }, [])
-        same(found(in: TableSnapshot(of: node)) { $0.node = "one" }, [2, 3])
-        same(found(in: TableSnapshot(of: node)) { $0.words = ["ONE"] }, [2])
+        same(found(in: node.tableSnapshot) { $0.node = "one" }, [2, 3])
+        same(found(in: node.tableSnapshot) { $0.words = ["ONE"] }, [2])
     }
 
     @Test func `a timeline shows each attempt once, and says what it leaves out`() throws {
@@ -103,7 +103,7 @@ import Testing
         {
             var query = Timeline.Query(period: Self.time(since)...Self.time(until), limit: limit)
             query.submitter = by
-            let found = Timeline(query, in: TableSnapshot(of: rig.node), pagesMax: pages)
+            let found = Timeline(query, in: rig.node.tableSnapshot, pagesMax: pages)
             var words = found.attempts.map { attempt in
                 let end = attempt.end.map { "\($0.milliseconds / 1_000)" } ?? ""
                 let mark = attempt.isEndEstimated ? "?" : ""
@@ -123,12 +123,12 @@ import Testing
 
     @Test func `the queue, the shares and the map count an array by its members`() throws {
         let node = try sample().node
-        same(QueueLength(of: node), QueueLength(queued: 32, running: 2))
-        let shares = SubmitterShares(of: node).bySubmitter()
+        same(node.queueLength, QueueLength(queued: 32, running: 2))
+        let shares = node.submitterShares.bySubmitter()
         same(shares["ann"]?.length, QueueLength(queued: 0, running: 1))
         same(shares["bob"]?.length, QueueLength(queued: 32, running: 1))
         same(shares["bob"]?.reserved, TaskSpec(command: ["a"]).resources)
-        let states = MemberStates(of: FileCluster.task(0xabc3), on: node)
+        let states = node.memberStates(of: FileCluster.task(0xabc3))
         let wanted: [TaskState: [Int]] = [
             .complete: [4, 1, 0], .failed: [1, 0, 0], .running: [0, 1, 0], .queued: [0, 3, 2],
         ]

@@ -157,7 +157,7 @@ import Testing
         #expect(settle(&bench) == 0)
         var row = claim(task, by: 7, in: &bench)
         #expect(settle(&bench) == 0)
-        #expect(bench.replicas.allSatisfy { $0.record(task)?.latestAttempt == row })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task)?.latestAttempt == row })
         row.phase = .running
         row.started = WallTime(milliseconds: 9)
         bench.step(7, .writeAttempt(task, row))
@@ -166,7 +166,7 @@ import Testing
         row.exit = ExitStatus(code: 0)
         bench.step(7, .writeAttempt(task, row))
         #expect(settle(&bench) == 0)
-        #expect(bench.replicas.allSatisfy { $0.record(task)?.latestAttempt == row })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task)?.latestAttempt == row })
         #expect(bench.isConverged)
     }
 }

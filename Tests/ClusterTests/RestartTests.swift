@@ -295,7 +295,7 @@ import Testing
         row.started = WallTime(milliseconds: started)
         row.ended = WallTime(milliseconds: ended)
         bench.step(0, .writeAttempt(RestartTests.task, row))
-        return try #require(bench.replicas[0].record(RestartTests.task))
+        return try #require(bench.replicas[0].table.record(RestartTests.task))
     }
 
     @Test func `what only has to be closed rests for nobody`() throws {

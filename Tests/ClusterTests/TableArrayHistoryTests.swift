@@ -28,7 +28,7 @@ import Testing
 
     private func kept(in bench: inout TableBench) -> [UInt64] {
         bench.settle(rounds: 9)
-        return bench.replicas[0].records.filter { !$0.isPart }.map(\.id.value.low)
+        return bench.replicas[0].table.records.filter { !$0.isPart }.map(\.id.value.low)
     }
 
     @Test(arguments: Limit.allCases, [false, true])
@@ -53,7 +53,7 @@ import Testing
         }
         // Removing a plain task would free no page.
         #expect(kept(in: &bench) == (limit == .pages ? [1, 4, 5] : [4, 5]))
-        #expect(bench.replicas[0].parts.total.rows == 20)
+        #expect(bench.replicas[0].table.parts.total.rows == 20)
     }
 
     @Test(arguments: [false, true])
@@ -67,12 +67,12 @@ import Testing
         bench.run(0, of: 3)
         #expect(kept(in: &bench) == [1, 2, 3])
         bench.restart(0)
-        let dependents = bench.replicas[0].openDependents(of: TableBench.task(1))
+        let dependents = bench.replicas[0].table.openDependents(of: TableBench.task(1))
         #expect(dependents == [TableBench.task(2), TableBench.task(3)])
         bench.close(2, at: 0)
-        #expect(kept(in: &bench) == [1, 2, 3] && bench.replicas[0].parts.kept.rows == 10)
+        #expect(kept(in: &bench) == [1, 2, 3] && bench.replicas[0].table.parts.kept.rows == 10)
         bench.close(3, at: 0)
-        #expect(kept(in: &bench) == [] && bench.replicas[0].records.isEmpty)
+        #expect(kept(in: &bench) == [] && bench.replicas[0].table.records.isEmpty)
     }
 
     @Test(arguments: ["table", "half full", "memory", "too large"])
@@ -83,7 +83,7 @@ import Testing
             if cause == "memory" { $0.history.pageSizeBytesMax = 1_000 }
         }
         var spec = TaskSpec(command: ["run"])
-        #expect(bench.replicas[0].arrayRefusal(spec, id: TableBench.task(9)) == nil)
+        #expect(bench.replicas[0].table.arrayRefusal(spec, id: TableBench.task(9)) == nil)
         bench.submit(1, chunks: 20)
         for chunk in 0..<20 { bench.run(chunk, as: chunk % 2 == 0 ? .failed : .complete) }
         bench.fold()
@@ -91,12 +91,12 @@ import Testing
         if cause == "too large" {
             spec.command += [String(repeating: "x", count: TaskSpec.sizeBytesMax - 60)]
         }
-        let refusal = bench.replicas[0].arrayRefusal(spec, id: TableBench.task(9))
+        let refusal = bench.replicas[0].table.arrayRefusal(spec, id: TableBench.task(9))
         #expect(refusal?.contains(cause) == true)
     }
 
     @Test func `closes that fill the lock first refuse arrays, then hold chunks back`() {
-        var table = bench { _ in }.replicas[0]
+        var table = bench { _ in }.replicas[0].table
         let spec = TaskSpec(command: ["run"])
         let submission = TaskRecord.Submission(
             birth: BirthDot(origin: BootID(4), sequence: 1), spec: spec,

@@ -49,7 +49,7 @@ extension TableBench {
 
     /// Whether a replica knows that a chunk of array 1 is complete, and its log, without its row.
     func keepsResult(of number: Int, at index: Int) -> Bool {
-        let (table, id) = (replicas[index], TableBench.chunk(number))
+        let (table, id) = (replicas[index].table, TableBench.chunk(number))
         return table.chunkRow(id) == nil && table.record(id.array)?.summary[number] == .complete
             && table.chunk(id)?.outcome == TableBench.outcome(.complete, of: number)
     }

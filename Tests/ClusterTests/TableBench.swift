@@ -77,8 +77,12 @@ struct TableBench {
 
     /// Whether all replicas that are left know the same.
     var isConverged: Bool {
-        Set(replicas.indices.filter { !lost.contains($0) }.map { replicas[$0].canonicalBytes() })
-            .count == 1
+        Set(
+            replicas.indices.filter { !lost.contains($0) }.map {
+                replicas[$0].table.canonicalBytes()
+            }
+        )
+        .count == 1
     }
 
     mutating func step(_ index: Int, _ event: TableEvent) {

@@ -19,7 +19,7 @@ import Testing
         bench.step(0, .deadlineReached)
         #expect(!bench.packets.isEmpty)
         while !bench.packets.isEmpty { bench.deliver(0) }
-        #expect(bench.replicas[1].record(task(1))?.latestAttempt?.token.index == 400)
+        #expect(bench.replicas[1].table.record(task(1))?.latestAttempt?.token.index == 400)
     }
 
     @Test func `answers that never come take a bounded room`() {
@@ -31,8 +31,8 @@ import Testing
             bench.persistAll(0)
             bench.packets = []
         }
-        #expect(bench.replicas[0].acks.count <= TableConfiguration.acksMax)
-        #expect(bench.replicas[0].submissions.count == 1)
+        #expect(bench.replicas[0].push.acks.count <= TableConfiguration.acksMax)
+        #expect(bench.replicas[0].push.submissions.count == 1)
     }
 
     @Test func `copies are sought within a bound of bytes, and none is left out for long`() throws {
@@ -78,7 +78,7 @@ import Testing
             }
         }
         #expect(looks == [2, 4, 8])
-        #expect(bench.replicas[0].submissions.isEmpty)
+        #expect(bench.replicas[0].push.submissions.isEmpty)
     }
 
     @Test func `a push that every disk has is not waited for any longer`() {
@@ -96,8 +96,8 @@ import Testing
         while !bench.packets.isEmpty { bench.deliver(0) }
         bench.persistAll(1)
         while !bench.packets.isEmpty { bench.deliver(0) }
-        #expect(bench.replicas[0].submissions.count <= 1)
-        #expect(bench.replicas[0].acks.count <= 1)
+        #expect(bench.replicas[0].push.submissions.count <= 1)
+        #expect(bench.replicas[0].push.acks.count <= 1)
     }
 
     @Test func `on a disk that does not answer, changes gather in one write`() {
@@ -108,15 +108,15 @@ import Testing
         }
         #expect(bench.pending[0].count == TableWrites.underWayMax)
         bench.persistAll(0)
-        let known = bench.replicas[0].canonicalBytes()
+        let known = bench.replicas[0].table.canonicalBytes()
         bench.restart(0)
-        #expect(bench.replicas[0].canonicalBytes() == known)
+        #expect(bench.replicas[0].table.canonicalBytes() == known)
     }
 
     @Test func `a disk that refuses for hours holds one batch back`() {
         var bench = TableBench(seed: 5, count: 2)
         bench.submit(1, at: 0)
-        guard let record = bench.replicas[0].record(task(1)) else {
+        guard let record = bench.replicas[0].table.record(task(1)) else {
             Issue.record("the task was just submitted")
             return
         }
@@ -131,13 +131,13 @@ import Testing
             }
         }
         while !bench.pending[0].isEmpty { bench.refuseOne(0) }
-        #expect(bench.replicas[0].writes.refused?.acks.count ?? 0 <= TableWrites.acksMax)
-        #expect(bench.replicas[0].writes.outstanding.isEmpty)
+        #expect(bench.replicas[0].table.writes.refused?.acks.count ?? 0 <= TableWrites.acksMax)
+        #expect(bench.replicas[0].table.writes.outstanding.isEmpty)
         bench.now = bench.now + .seconds(2)
         bench.step(0, .deadlineReached)
         bench.persistAll(0)
         bench.restart(0)
-        #expect(bench.replicas[0].record(task(1)) != nil)
+        #expect(bench.replicas[0].table.record(task(1)) != nil)
     }
 
     @Test func `a disk that refuses is asked for a part, and gets all in the end`() {
@@ -153,19 +153,19 @@ import Testing
             bench.packets = []
         }
         #expect(rows > 0 && rows <= 60 * TableWrites.retriedAtOnceMax)
-        #expect(bench.replicas[0].durableRevision == 0)
-        #expect(bench.replicas[0].context.isEmpty)
+        #expect(bench.replicas[0].table.writes.durableRevision == 0)
+        #expect(bench.replicas[0].table.writes.context.isEmpty)
 
         // Tasks that end and go meanwhile are gone from the disk, too.
         bench.step(0, .collectedElsewhere(task(7)))
         bench.now = bench.now + .seconds(2)
         bench.step(0, .deadlineReached)
         bench.persistAll(0)
-        #expect(bench.replicas[0].durableRevision == bench.replicas[0].revision)
-        let known = bench.replicas[0].canonicalBytes()
+        #expect(bench.replicas[0].table.writes.durableRevision == bench.replicas[0].table.revision)
+        let known = bench.replicas[0].table.canonicalBytes()
         bench.restart(0)
-        #expect(bench.replicas[0].records.count == 1_999)
-        #expect(bench.replicas[0].canonicalBytes() == known)
+        #expect(bench.replicas[0].table.records.count == 1_999)
+        #expect(bench.replicas[0].table.canonicalBytes() == known)
     }
 
     @Test func `a peer's tasks find no more room than a quarter above the bound`() {
@@ -177,8 +177,8 @@ import Testing
             bench.now = bench.now + .milliseconds(3)
         }
         bench.settle(rounds: 3)
-        #expect(bench.replicas[0].records.count == 10)
-        #expect(bench.replicas[0].isFull)
+        #expect(bench.replicas[0].table.records.count == 10)
+        #expect(bench.replicas[0].table.isFull)
         #expect(bench.copies.values.count { $0 >= 2 } == 10)
         bench.submit(99, at: 0)
         #expect(bench.submitFailures == [task(99)])
@@ -201,10 +201,10 @@ import Testing
                         from: TableBench.id(7)))
             }
         }
-        #expect(bench.replicas[0].collected.intervalCount > DotPage.intervalsMax)
+        #expect(bench.replicas[0].table.collected.intervalCount > DotPage.intervalsMax)
         bench.settle(rounds: 60)
         #expect(bench.isConverged)
-        #expect(bench.replicas[0].collected.contains(1...2, of: Fingerprint.mix(0)))
+        #expect(bench.replicas[0].table.collected.contains(1...2, of: Fingerprint.mix(0)))
     }
 
     @Test func `births beyond the bound of a record are forgotten by the index, too`() {
@@ -216,8 +216,8 @@ import Testing
             let push = TableMessage.push(ack: 0, reach: .none, TableDeltas([delta]))
             bench.step(0, .received(push.encoded, from: TableBench.id(1)))
         }
-        #expect(bench.replicas[0].record(task(1))?.births.count == TaskRecord.birthsMax)
-        #expect(bench.replicas[0].birthIndex.count == TaskRecord.birthsMax)
+        #expect(bench.replicas[0].table.record(task(1))?.births.count == TaskRecord.birthsMax)
+        #expect(bench.replicas[0].table.birthIndex.count == TaskRecord.birthsMax)
     }
 
     @Test func `a spec that nobody could read again is told from one that can be`() {
@@ -234,7 +234,7 @@ import Testing
 extension TableBench {
     /// Submits a task unless the replica knows it.
     mutating func submit(_ number: UInt64, at index: Int, unlessKnown: Bool) {
-        guard replicas[index].record(TableBench.task(number)) == nil else { return }
+        guard replicas[index].table.record(TableBench.task(number)) == nil else { return }
         submit(number, at: index)
     }
 }

@@ -45,7 +45,7 @@ import Testing
         bench.settle(rounds: 6)
         bench.restart(1)
         #expect(bench.isConverged && bench.keepsResult(of: 0, at: 1))
-        let table = bench.replicas[1]
+        let table = bench.replicas[1].table
         #expect(table.chunkRows(of: array).map(\.id) == [names.id(ofChunk: 300)])
         #expect(table.pagedChunks(of: array) == [0...0, 300...300] && table.hasResults(of: array))
         let states = [0, 1, 2, 300, 600].map { table.chunk(TableBench.chunk($0))?.state }
@@ -61,7 +61,7 @@ import Testing
     @Test func `a collected chunk gets no row again, and a close from the lock is still kept`() {
         var bench = bench()
         tell(collected(0), to: 0, in: &bench)
-        #expect(bench.replicas[0].chunk(TableBench.chunk(0))?.state == .queued)
+        #expect(bench.replicas[0].table.chunk(TableBench.chunk(0))?.state == .queued)
         bench.run(0)
         #expect(bench.keepsResult(of: 0, at: 0))
     }
@@ -70,7 +70,7 @@ import Testing
         var bench = bench()
         for number in 0...1 { bench.run(number) }
         bench.settle(rounds: 9)
-        #expect(bench.replicas[0].chunkRows(of: array).count == 2, "nothing is folded yet")
+        #expect(bench.replicas[0].table.chunkRows(of: array).count == 2, "nothing is folded yet")
         for number in 2..<100 {
             bench.run(number)
             bench.fold()
@@ -85,9 +85,9 @@ import Testing
                 }
             }
         }
-        #expect(bench.replicas[0].chunkRows(of: array).count == 100)
+        #expect(bench.replicas[0].table.chunkRows(of: array).count == 100)
         bench.settle(rounds: 9)
-        #expect(bench.keepsResult(of: 0, at: 1) && bench.replicas[1].records.count == 2)
+        #expect(bench.keepsResult(of: 0, at: 1) && bench.replicas[1].table.records.count == 2)
     }
 
     @Test func `when repair sends collected before the records, the result that was known stays`() {
@@ -96,8 +96,8 @@ import Testing
         bench.settle(rounds: 2)
         var order: [String] = []
         let message = collected(0).encoded
-        var table = bench.replicas[1]
-        table.handle(.received(message, from: TableBench.id(0)), at: bench.now) {
+        var replica = bench.replicas[1]
+        replica.handle(.received(message, from: TableBench.id(0)), at: bench.now) {
             if case .changed(names.id(ofPage: 0)) = $0 { order.append("page") }
             if case .collected(_, [names.birth(ofChunk: 0)], _) = $0 { order.append("chunk") }
         }
@@ -115,19 +115,19 @@ import Testing
         source.run(300)
         source.fold()
         source.run(0)
-        let all = source.replicas[0].records
+        let all = source.replicas[0].table.records
         var bench = TableBench(seed: 4, count: 1)
         tell(records(all.filter(\.isPart)), to: 0, in: &bench)
         tell(collected(0), to: 0, in: &bench)
         bench.settle(rounds: 5)
         bench.restart(0)
         bench.settle(rounds: 5)
-        #expect(bench.replicas[0].records.count == 3)
+        #expect(bench.replicas[0].table.records.count == 3)
         if arrives { tell(records(all.filter { !$0.isPart }), to: 0, in: &bench) }
         bench.now = bench.now + TableConfiguration.stallWait
         bench.settle(rounds: 5)
         #expect([0, 300].allSatisfy { bench.keepsResult(of: $0, at: 0) } == arrives)
-        #expect(bench.replicas[0].records.count == (arrives ? 3 : 0))
+        #expect(bench.replicas[0].table.records.count == (arrives ? 3 : 0))
     }
 
     @Test func `parts go with their array as one interval, and none comes back`() {
@@ -135,7 +135,7 @@ import Testing
         for number in 0..<6 { bench.run(number * 99, as: number % 2 == 0 ? .lost : .complete) }
         bench.fold()
         bench.settle(rounds: 6)
-        let (old, late) = (bench.disks[1], bench.replicas[1].records)
+        let (old, late) = (bench.disks[1], bench.replicas[1].table.records)
         #expect(late.count == 1 + 3 + 2)
         bench.close(1, at: 0)
         bench.now = bench.now + .seconds(3_600)
@@ -148,7 +148,7 @@ import Testing
         bench.settle(rounds: 4)
         bench.submit(1, chunks: 600)
         #expect(bench.submitFailures == [array])
-        for table in bench.replicas {
+        for table in bench.replicas.map(\.table) {
             #expect(table.records.isEmpty && table.collected.intervalCount == 2)
             #expect(table.parts.total == PartCost() && table.closed.endedParts == PartCost())
         }
@@ -156,12 +156,12 @@ import Testing
 
     @Test func `a part under another ID or birth than its own is refused`() throws {
         var bench = bench()
-        let chunk = TaskDelta(try #require(bench.replicas[0].chunk(TableBench.chunk(0))))
+        let chunk = TaskDelta(try #require(bench.replicas[0].table.chunk(TableBench.chunk(0))))
         var (moved, reborn) = (chunk, chunk)
         moved.id = TableBench.task(2)
         reborn.submission?.birth.sequence = 2
         tell(.push(ack: 0, reach: .none, TableDeltas([moved, reborn])), to: 0, in: &bench)
-        #expect(bench.replicas[0].records.count == 1)
+        #expect(bench.replicas[0].table.records.count == 1)
     }
 
     @Test func `a node that leaves waits until a peer has summary and pages, also of ended arrays`()
@@ -175,14 +175,15 @@ import Testing
         bench.step(0, .handOver)
         #expect(bench.replicas[0].unsharedCount == 2)
         bench.settle(rounds: 4)
-        #expect(bench.replicas[0].unsharedCount == 0 && bench.replicas[1].hasResults(of: array))
+        #expect(
+            bench.replicas[0].unsharedCount == 0 && bench.replicas[1].table.hasResults(of: array))
     }
 
     @Test func `a recovered lock learns of the chunks that only the summary knows`() {
         var bench = bench(count: 1)
         for number in 0..<4 { bench.run(number, as: number == 2 ? .failed : .complete) }
         bench.fold()
-        let settled = bench.replicas[0].settledChunks.map { $0.first.sequence...$0.last }
+        let settled = bench.replicas[0].table.settledChunks.map { $0.first.sequence...$0.last }
         #expect(settled == [1...2, 4...4])
     }
 
@@ -202,7 +203,7 @@ import Testing
             for index in bench.replicas.indices {
                 for _ in 0..<writes[index] { _ = bench.persistOne(index) }
                 bench.step(index, .deadlineReached)
-                most = max(most, bench.replicas[index].tasks.count)
+                most = max(most, bench.replicas[index].table.tasks.count)
             }
         }
         return most
@@ -214,7 +215,7 @@ import Testing
         bench.settle(rounds: 2)
         bench.fold()
         bench.settle(rounds: 12)
-        #expect(bench.isConverged && bench.replicas[2].pagedChunks(of: array) == [0...1_799])
+        #expect(bench.isConverged && bench.replicas[2].table.pagedChunks(of: array) == [0...1_799])
     }
 
     @Test func `100,000 chunks leave their pages, one run and one interval`() {
@@ -222,9 +223,9 @@ import Testing
         let pages = 100_000 / ResultPage.chunkCount + 1
         #expect(load(&bench, ticks: 500, chunksEach: 200) < pages + 4_000)
         bench.settle(rounds: 3)
-        let table = bench.replicas[0]
+        let table = bench.replicas[0].table
         #expect(table.tasks.count == 1 + pages && bench.disks[0][.task]?.count == 1 + pages)
-        #expect(table.collected.intervalCount == 1 && table.context.intervalCount == 1)
+        #expect(table.collected.intervalCount == 1 && table.writes.context.intervalCount == 1)
         #expect(table.record(array)?.summary.chunks(.complete) == [0...99_999])
         #expect(table.hasResults(of: array) && bench.keepsResult(of: 77_777, at: 0))
         #expect(table.index.count < 4 * pages && table.parts.total.lockSizeBytes == 0)

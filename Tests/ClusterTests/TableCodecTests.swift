@@ -131,9 +131,9 @@ import Testing
                 bench.packets = []
                 bench.persistAll(1)
             }
-            bench.replicas[1].tasks.checkInvariants()
-            bench.replicas[1].index.checkInvariants()
-            #expect(bench.replicas[1].record(TableBench.task(1)) != nil)
+            bench.replicas[1].table.tasks.checkInvariants()
+            bench.replicas[1].table.index.checkInvariants()
+            #expect(bench.replicas[1].table.record(TableBench.task(1)) != nil)
             bench.settle(rounds: 5)
         }
     }
@@ -183,7 +183,7 @@ import Testing
         bench.restart(0)
         bench.settle(rounds: 4)
         for replica in bench.replicas {
-            let record = try #require(replica.record(TableBench.task(1)))
+            let record = try #require(replica.table.record(TableBench.task(1)))
             #expect(record.unknown == delta.unknown)
             #expect(record.submission.unknownTail == delta.submission?.unknownTail)
             #expect(record.close?.unknownTail == delta.close?.unknownTail)
@@ -210,12 +210,12 @@ import Testing
         }
         bench.packets = []
         bench.persistAll(2)
-        #expect(bench.replicas[2].record(TableBench.task(1))?.unknown.isEmpty == true)
+        #expect(bench.replicas[2].table.record(TableBench.task(1))?.unknown.isEmpty == true)
         // The newer one comes back, as an older version.
         bench.restart(0)
         bench.settle(rounds: 4)
         for index in bench.replicas.indices { bench.restart(index) }
-        let first = try #require(bench.replicas[0].record(TableBench.task(1)))
+        let first = try #require(bench.replicas[0].table.record(TableBench.task(1)))
         #expect(bench.isConverged && !first.unknown.isEmpty && first.births.count == 2)
     }
 

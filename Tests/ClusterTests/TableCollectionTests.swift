@@ -9,7 +9,7 @@ import Testing
     private func task(_ number: UInt64) -> TaskID { TableBench.task(number) }
 
     private func gone(_ number: UInt64, in bench: TableBench) -> Bool {
-        bench.replicas.allSatisfy { $0.record(task(number)) == nil }
+        bench.replicas.allSatisfy { $0.table.record(task(number)) == nil }
     }
 
     /// Three replicas, ten seconds of retention, and one task that all of them know.
@@ -24,10 +24,10 @@ import Testing
         var bench = bench(seed: 1)
         bench.close(1, at: 0)
         bench.settle(rounds: 8)
-        #expect(bench.replicas.allSatisfy { $0.record(task(1))?.outcome != nil })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task(1))?.outcome != nil })
         bench.settle(rounds: 30)
         #expect(gone(1, in: bench))
-        #expect(bench.replicas.allSatisfy { $0.collected.intervalCount == 1 })
+        #expect(bench.replicas.allSatisfy { $0.table.collected.intervalCount == 1 })
     }
 
     @Test func `a task's own retention outranks the node's`() {
@@ -42,7 +42,7 @@ import Testing
         bench.close(2, at: 0)
         bench.settle(rounds: 40)
         #expect(gone(1, in: bench))
-        #expect(bench.replicas.allSatisfy { $0.record(task(2)) != nil })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task(2)) != nil })
         bench.settle(rounds: 60)
         #expect(gone(2, in: bench))
     }
@@ -59,8 +59,8 @@ import Testing
             }
             for index in 0...1 { bench.persistAll(index) }
         }
-        #expect(bench.replicas[0].record(task(1)) != nil)
-        #expect(bench.replicas[1].record(task(1)) != nil)
+        #expect(bench.replicas[0].table.record(task(1)) != nil)
+        #expect(bench.replicas[1].table.record(task(1)) != nil)
         bench.settle(rounds: 40)
         #expect(gone(1, in: bench))
     }
@@ -79,7 +79,7 @@ import Testing
         bench.settle(rounds: 10)
         #expect(gone(1, in: bench))
         bench.restart(2)
-        #expect(bench.replicas[2].record(task(1)) == nil)
+        #expect(bench.replicas[2].table.record(task(1)) == nil)
     }
 
     @Test func `a restored old disk brings nothing back`() {
@@ -89,7 +89,7 @@ import Testing
         bench.settle(rounds: 40)
         bench.disks[2] = old
         bench.restart(2)
-        #expect(bench.replicas[2].record(task(1)) != nil)
+        #expect(bench.replicas[2].table.record(task(1)) != nil)
         bench.settle(rounds: 10)
         #expect(gone(1, in: bench))
     }
@@ -133,7 +133,7 @@ import Testing
         let stale = bench.replicas[1]
         bench.settle(rounds: 5)
         #expect(bench.isConverged)
-        #expect(bench.replicas.allSatisfy { $0.record(task(1))?.births.count == 2 })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task(1))?.births.count == 2 })
         bench.close(1, at: 0)
         bench.settle(rounds: 60)
         #expect(gone(1, in: bench))
@@ -177,7 +177,7 @@ import Testing
             var bench = bench(seed: 8)
             bench.close(1, at: 0)
             bench.settle(rounds: 8)
-            for _ in 0..<30 where bench.replicas[0].record(task(1)) != nil {
+            for _ in 0..<30 where bench.replicas[0].table.record(task(1)) != nil {
                 bench.now = bench.now + .seconds(1)
                 for index in bench.replicas.indices { bench.step(index, .deadlineReached) }
                 while !bench.packets.isEmpty { bench.deliver(0) }
@@ -195,8 +195,8 @@ import Testing
         bench.lose(2)
         bench.close(1, at: 0)
         bench.settle(rounds: 40)
-        #expect(bench.replicas[0].record(task(1)) == nil)
-        #expect(bench.replicas[1].record(task(1)) == nil)
+        #expect(bench.replicas[0].table.record(task(1)) == nil)
+        #expect(bench.replicas[1].table.record(task(1)) == nil)
     }
 
     /// Lets so much time pass, half a minute at a time; the last replica's disk may refuse all.
@@ -221,15 +221,15 @@ import Testing
         pass(TableConfiguration.stallWait * 2, in: &bench, lastRefuses: false)
         bench.close(1, at: 0)
         pass(TableConfiguration.stallWait * 0.9, in: &bench, lastRefuses: true)
-        #expect((0...1).allSatisfy { bench.replicas[$0].record(task(1)) != nil })
+        #expect((0...1).allSatisfy { bench.replicas[$0].table.record(task(1)) != nil })
         #expect(bench.stalls.isEmpty)
         pass(TableConfiguration.stallWait * 0.3, in: &bench, lastRefuses: true)
-        #expect((0...1).allSatisfy { bench.replicas[$0].record(task(1)) == nil })
+        #expect((0...1).allSatisfy { bench.replicas[$0].table.record(task(1)) == nil })
         // Later tasks need not wait as long.
         bench.submit(2, at: 0)
         bench.close(2, at: 0)
         pass(.seconds(600), in: &bench, lastRefuses: true)
-        #expect((0...1).allSatisfy { bench.replicas[$0].record(task(2)) == nil })
+        #expect((0...1).allSatisfy { bench.replicas[$0].table.record(task(2)) == nil })
         #expect(!bench.stalls.isEmpty)
         #expect(bench.stalls.values.allSatisfy { $0 == [TableBench.id(2)] })
 
@@ -239,7 +239,7 @@ import Testing
         #expect(bench.isConverged)
         bench.close(3, at: 0)
         pass(.seconds(600), in: &bench, lastRefuses: true)
-        #expect((0...1).allSatisfy { bench.replicas[$0].record(task(3)) != nil })
+        #expect((0...1).allSatisfy { bench.replicas[$0].table.record(task(3)) != nil })
     }
 
     // MARK: Restarts
@@ -268,7 +268,7 @@ import Testing
         var bench = benchWithEnded(seed: 13)
         for _ in 0..<2 { live(.seconds(1_300), in: &bench) }
         pass(.seconds(900), in: &bench, lastRefuses: false)
-        #expect(bench.replicas.allSatisfy { $0.record(task(1)) != nil })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task(1)) != nil })
         for _ in 0..<2 { live(.seconds(1_300), in: &bench) }
         #expect(gone(1, in: bench))
     }
@@ -280,19 +280,19 @@ import Testing
         var bench = benchWithEnded(seed: 14, wall: wall)
         live(.seconds(1_700), in: &bench)
         pass(.seconds(1_700), in: &bench, lastRefuses: false)
-        #expect(bench.replicas.allSatisfy { $0.record(task(1)) != nil })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task(1)) != nil })
     }
 
     @Test func `tasks that ended before nodes counted their time go in time, too`() throws {
         var bench = benchWithEnded(seed: 15)
-        let record = try #require(bench.replicas[0].record(task(1)))
+        let record = try #require(bench.replicas[0].table.record(task(1)))
         for index in bench.replicas.indices {
             bench.disks[index][.task] = [task(1).value.bytes: TaskDelta(record).encoded]
             bench.restart(index)
         }
-        #expect(bench.replicas.allSatisfy { $0.damagedRows == 0 })
+        #expect(bench.replicas.allSatisfy { $0.table.damagedRows == 0 })
         for _ in 0..<2 { live(.seconds(1_300), in: &bench) }
-        #expect(bench.replicas.allSatisfy { $0.record(task(1)) != nil })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task(1)) != nil })
         for _ in 0..<2 { live(.seconds(1_300), in: &bench) }
         #expect(gone(1, in: bench))
     }

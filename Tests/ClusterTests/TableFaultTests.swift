@@ -29,7 +29,7 @@ import Testing
         bench.persistAll(0)
         bench.packets = []
         // Replica 1 asks for what it lacks, and gets the voids alone before replica 0 is lost.
-        let page = DotPage(set: bench.replicas[1].context)
+        let page = DotPage(set: bench.replicas[1].table.writes.context)
         bench.step(
             0,
             .received(
@@ -46,7 +46,7 @@ import Testing
         bench.persistAll(1)
         bench.lose(0)
         bench.settle()
-        #expect(bench.replicas[2].record(task(1))?.attempts.count == 8)
+        #expect(bench.replicas[2].table.record(task(1))?.attempts.count == 8)
         #expect(bench.isConverged)
     }
 
@@ -56,7 +56,8 @@ import Testing
         bench.settle(rounds: 2)
         // Replica 1 is told that all changes which replica 0 will ever make are known.
         let lie = TableMessage.records(
-            TableDeltas([]), voids: [(bench.replicas[0].origin, 1...UInt64.max)], isMore: false)
+            TableDeltas([]), voids: [(bench.replicas[0].table.issuer.origin, 1...UInt64.max)],
+            isMore: false)
         bench.step(1, .received(lie.encoded, from: TableBench.id(0)))
         bench.persistAll(1)
         bench.submit(2, at: 0)
@@ -65,21 +66,21 @@ import Testing
         bench.submit(3, at: 0)
         bench.packets = []
         bench.settle(rounds: 10)
-        #expect(bench.replicas[1].record(task(2)) != nil)
-        #expect(bench.replicas[1].record(task(3)) != nil)
+        #expect(bench.replicas[1].table.record(task(2)) != nil)
+        #expect(bench.replicas[1].table.record(task(3)) != nil)
         #expect(bench.cloneSuspicions > 0)
     }
 
     @Test func `births that were never issued are not collected in advance`() {
         var bench = TableBench(seed: 3, count: 2)
         var births = DotSet()
-        births.insert(1...1_000, of: bench.replicas[0].origin)
+        births.insert(1...1_000, of: bench.replicas[0].table.issuer.origin)
         let lie = TableMessage.collected(DotPage(set: births), wantsReply: false)
         bench.step(0, .received(lie.encoded, from: TableBench.id(1)))
         bench.submit(1, at: 0)
         bench.settle(rounds: 3)
         #expect(bench.copies[task(1)] ?? 0 >= 2)
-        #expect(bench.replicas.allSatisfy { $0.record(task(1)) != nil })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task(1)) != nil })
     }
 
     @Test func `a write that the disk takes after a refusal claims nothing that was refused`() {
@@ -96,11 +97,11 @@ import Testing
         bench.step(0, .deadlineReached)
         while !bench.packets.isEmpty { bench.deliver(0) }
         bench.persistAll(1)
-        #expect(bench.replicas[1].record(task(2)) != nil)
+        #expect(bench.replicas[1].table.record(task(2)) != nil)
         bench.packets = []
         bench.restart(0)
         bench.settle(rounds: 10)
-        #expect([1, 2, 3].allSatisfy { bench.replicas[0].record(task($0)) != nil })
+        #expect([1, 2, 3].allSatisfy { bench.replicas[0].table.record(task($0)) != nil })
     }
 
     @Test func `a record that forgets its oldest changes leaves no questions open`() {
@@ -113,12 +114,17 @@ import Testing
         }
         bench.settle(rounds: 10)
         #expect(bench.isConverged)
-        #expect(bench.replicas[0].digest == bench.replicas[1].digest)
-        #expect(bench.replicas[0].index.count == bench.replicas[0].record(task(1))?.dots.count)
+        #expect(bench.replicas[0].table.digest == bench.replicas[1].table.digest)
+        #expect(
+            bench.replicas[0].table.index.count
+                == bench.replicas[0].table.record(task(1))?.dots.count)
         bench.close(1, at: 0)
         bench.now = bench.now + .seconds(4_000)
         bench.settle(rounds: 30)
-        #expect(bench.replicas.allSatisfy { $0.index.count == 0 && $0.birthIndex.count == 0 })
+        #expect(
+            bench.replicas.allSatisfy {
+                $0.table.index.count == 0 && $0.table.birthIndex.count == 0
+            })
     }
 
     @Test func `a change of a row that this node lacks is asked for at once`() {
@@ -128,7 +134,7 @@ import Testing
         bench.attempt(1, token: 5, at: 0)
         bench.packets = []
         bench.now = bench.now + .milliseconds(5)
-        var row = bench.replicas[0].record(task(1))?.latestAttempt
+        var row = bench.replicas[0].table.record(task(1))?.latestAttempt
         row?.phase = .complete
         row?.exit = ExitStatus(code: 7)
         guard let row else {
@@ -138,10 +144,10 @@ import Testing
         bench.step(0, .writeAttempt(task(1), row))
         bench.persistAll(0)
         while !bench.packets.isEmpty { bench.deliver(0) }
-        #expect(bench.replicas[1].record(task(1))?.latestAttempt == row)
+        #expect(bench.replicas[1].table.record(task(1))?.latestAttempt == row)
         // And a repetition is not: it says nothing new.
         let push = TableMessage.push(
-            ack: 0, reach: .none, TableDeltas(bench.replicas[0].records.map(TaskDelta.init)))
+            ack: 0, reach: .none, TableDeltas(bench.replicas[0].table.records.map(TaskDelta.init)))
         bench.step(1, .received(push.encoded, from: TableBench.id(0)))
         #expect(bench.packets.isEmpty)
     }
@@ -173,13 +179,13 @@ import Testing
         var bench = TableBench(seed: 6, count: 2)
         for number in 1...200 as ClosedRange<UInt64> { bench.submit(number, at: Int(number % 2)) }
         bench.settle(rounds: 5)
-        let before = bench.replicas[1].canonicalBytes()
+        let before = bench.replicas[1].table.canonicalBytes()
         for number in [3, 4, 150] as [UInt64] {
             bench.disks[0][.task]?[task(number).value.bytes] = [1, 2, 3]
         }
         bench.restart(0)
-        #expect(bench.replicas[0].damagedRows == 3)
-        #expect(bench.replicas[0].records.count == 197)
+        #expect(bench.replicas[0].table.damagedRows == 3)
+        #expect(bench.replicas[0].table.records.count == 197)
         var fetched = 0
         for _ in 0..<10 {
             bench.now = bench.now + .seconds(1)
@@ -193,25 +199,25 @@ import Testing
             bench.persistAll(0)
             bench.persistAll(1)
         }
-        #expect(bench.replicas[0].canonicalBytes() == before)
+        #expect(bench.replicas[0].table.canonicalBytes() == before)
         #expect(fetched <= 6)
         bench.restart(0)
-        #expect(bench.replicas[0].damagedRows == 0)
-        #expect(bench.replicas[0].canonicalBytes() == before)
+        #expect(bench.replicas[0].table.damagedRows == 0)
+        #expect(bench.replicas[0].table.canonicalBytes() == before)
     }
 
     @Test func `rows that went missing from the disk unnoticed are fetched again`() {
         var bench = TableBench(seed: 7, count: 2)
         for number in 1...200 as ClosedRange<UInt64> { bench.submit(number, at: Int(number % 2)) }
         bench.settle(rounds: 5)
-        let before = bench.replicas[1].canonicalBytes()
+        let before = bench.replicas[1].table.canonicalBytes()
         for number in [3, 4, 150] as [UInt64] {
             bench.disks[0][.task]?[task(number).value.bytes] = nil
         }
         bench.restart(0)
-        #expect(bench.replicas[0].records.count == 197)
+        #expect(bench.replicas[0].table.records.count == 197)
         bench.settle(rounds: 5)
-        #expect(bench.replicas[0].canonicalBytes() == before)
+        #expect(bench.replicas[0].table.canonicalBytes() == before)
     }
 
     @Test func `a long reason is cut, and the task survives a restart`() {
@@ -220,11 +226,11 @@ import Testing
         let family = String(repeating: "👨‍👩‍👧‍👦", count: 128)
         bench.attempt(1, token: 1, at: 0, reason: family)
         bench.persistAll(0)
-        let before = bench.replicas[0].canonicalBytes()
+        let before = bench.replicas[0].table.canonicalBytes()
         bench.restart(0)
-        #expect(bench.replicas[0].damagedRows == 0)
-        #expect(bench.replicas[0].canonicalBytes() == before)
-        let kept = bench.replicas[0].record(task(1))?.latestAttempt?.reason ?? ""
+        #expect(bench.replicas[0].table.damagedRows == 0)
+        #expect(bench.replicas[0].table.canonicalBytes() == before)
+        let kept = bench.replicas[0].table.record(task(1))?.latestAttempt?.reason ?? ""
         #expect(!kept.isEmpty && kept.utf8.count <= TaskOutcome.reasonSizeBytesMax)
     }
 
@@ -244,11 +250,11 @@ import Testing
                     from: TableBench.id(5)))
         }
         bench.persistAll(0)
-        #expect(bench.replicas[0].collected.intervalCount == 80_000)
-        let before = bench.replicas[0].canonicalBytes()
+        #expect(bench.replicas[0].table.collected.intervalCount == 80_000)
+        let before = bench.replicas[0].table.canonicalBytes()
         bench.restart(0)
-        #expect(bench.replicas[0].damagedRows == 0)
-        #expect(bench.replicas[0].canonicalBytes() == before)
+        #expect(bench.replicas[0].table.damagedRows == 0)
+        #expect(bench.replicas[0].table.canonicalBytes() == before)
     }
 
     @Test func `rows of intervals merge on disk as they do in memory`() {
@@ -260,22 +266,23 @@ import Testing
         bench.settle(rounds: 3)
         bench.submit(301, at: 0)
         bench.settle(rounds: 3)
-        #expect(bench.disks[0][.context]?.count == bench.replicas[0].context.intervalCount)
-        #expect(bench.replicas[0].context.intervalCount == 1)
+        #expect(
+            bench.disks[0][.context]?.count == bench.replicas[0].table.writes.context.intervalCount)
+        #expect(bench.replicas[0].table.writes.context.intervalCount == 1)
     }
 
     @Test func `one delta that can't be read does not take the others with it`() {
         var bench = TableBench(seed: 11, count: 2)
         bench.submit(1, at: 0)
         bench.submit(2, at: 0)
-        guard let first = bench.replicas[0].record(task(1)),
-            let second = bench.replicas[0].record(task(2))
+        guard let first = bench.replicas[0].table.record(task(1)),
+            let second = bench.replicas[0].table.record(task(2))
         else {
             Issue.record("the tasks were just submitted")
             return
         }
         var writer = ByteWriter()
-        TableMessage.encodePush(ack: 9, reach: .none, into: &writer)
+        writer.raw(TableMessage.pushHead(9, .none))
         writer.varint(2)
         first.id.encode(into: &writer)
         writer.blob([1, 1, 0xFF])
@@ -283,8 +290,8 @@ import Testing
         bench.packets = []
         bench.step(1, .received(writer.bytes, from: TableBench.id(0)))
         bench.persistAll(1)
-        #expect(bench.replicas[1].record(task(1)) == nil)
-        #expect(bench.replicas[1].record(task(2)) != nil)
+        #expect(bench.replicas[1].table.record(task(1)) == nil)
+        #expect(bench.replicas[1].table.record(task(2)) != nil)
         let vouched = bench.takePackets { if case .stored = $0 { true } else { false } }
         #expect(vouched.isEmpty)
         bench.settle(rounds: 5)

@@ -99,11 +99,11 @@ import Testing
                 lacking.apart += TableFirstLookTests.deliver([delta], hops: hops, to: &apart)
             }
         }
-        #expect(together.canonicalBytes() == apart.canonicalBytes())
-        #expect(together.revision == apart.revision)
+        #expect(together.table.canonicalBytes() == apart.table.canonicalBytes())
+        #expect(together.table.revision == apart.table.revision)
         #expect(lacking.together == lacking.apart)
-        #expect(together.records.map(\.dots) == apart.records.map(\.dots))
-        together.tasks.checkInvariants()
+        #expect(together.table.records.map(\.dots) == apart.table.records.map(\.dots))
+        together.table.tasks.checkInvariants()
     }
 
     @Test func `what comes again with a message is known, and nothing is written`() {
@@ -111,13 +111,13 @@ import Testing
         let all = TableFirstLookTests.history(&generator)
         var replica = TableFirstLookTests.replica()
         _ = TableFirstLookTests.deliver(all, hops: 0, to: &replica)
-        let revision = replica.revision
+        let revision = replica.table.revision
         var writes = 0
         let message = TableMessage.push(ack: 0, reach: .none, TableDeltas(all + all))
         replica.handle(.received(message.encoded, from: TableFirstLookTests.sender), at: .zero) {
             if case .persist = $0 { writes += 1 }
         }
-        #expect(replica.revision == revision)
+        #expect(replica.table.revision == revision)
         #expect(writes == 0)
     }
 }

@@ -49,7 +49,7 @@ import Testing
         bench.settle(rounds: 5)
         bench.now = bench.now + .seconds(seconds)
         bench.settle(rounds: 15)
-        return bench.isConverged ? bench.replicas[0].records.map(\.id.value.low) : nil
+        return bench.isConverged ? bench.replicas[0].table.records.map(\.id.value.low) : nil
     }
 
     @Test func `the cap keeps the newest, but cuts nothing young and no own retention`() {
@@ -64,7 +64,7 @@ import Testing
         #expect(kept(after: 85_000, in: &bench) == [1, 6, 7, 8])
         #expect(kept(after: 2_000, in: &bench) == [1])
         #expect(kept(after: 120_000, in: &bench) == [])
-        #expect(bench.replicas[0].closed.endedCount == 0)
+        #expect(bench.replicas[0].table.closed.endedCount == 0)
     }
 
     @Test func `nodes that saw the ends in opposite orders keep the same tasks`() {
@@ -90,7 +90,8 @@ import Testing
         end(1...3, in: &bench)
         let left = kept(after: 600, in: &bench)
         // Whichever time the join keeps, both nodes must rank the task by it.
-        let isNewest = bench.replicas[0].record(TableBench.task(8))?.closed?.milliseconds == 50
+        let isNewest =
+            bench.replicas[0].table.record(TableBench.task(8))?.closed?.milliseconds == 50
         #expect(left == (isNewest ? [2, 3, 8, 9] : [1, 2, 3, 9]))
     }
 

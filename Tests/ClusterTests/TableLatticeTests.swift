@@ -61,22 +61,23 @@ struct TableLattice: Lattice, Equatable {
 
     @discardableResult
     mutating func join(_ other: TableLattice) -> Bool {
-        let before = replica.canonicalBytes()
-        let records = TableDeltas(other.replica.records.map(TaskDelta.init))
+        let before = replica.table.canonicalBytes()
+        let records = TableDeltas(other.replica.table.records.map(TaskDelta.init))
         deliver(.records(records, voids: [], isMore: false))
-        deliver(.collected(DotPage(set: other.replica.collected), wantsReply: false))
-        return replica.canonicalBytes() != before
+        deliver(.collected(DotPage(set: other.replica.table.collected), wantsReply: false))
+        return replica.table.canonicalBytes() != before
     }
 
     /// By content; fingerprints must tell the same, and the indices must fit.
     static func == (left: TableLattice, right: TableLattice) -> Bool {
         for table in [left, right] {
-            table.replica.tasks.checkInvariants()
-            table.replica.index.checkInvariants()
+            table.replica.table.tasks.checkInvariants()
+            table.replica.table.index.checkInvariants()
         }
-        let isEqual = left.replica.canonicalBytes() == right.replica.canonicalBytes()
+        let isEqual = left.replica.table.canonicalBytes() == right.replica.table.canonicalBytes()
         precondition(
-            isEqual == (left.replica.contentFingerprint == right.replica.contentFingerprint),
+            isEqual
+                == (left.replica.table.contentFingerprint == right.replica.table.contentFingerprint),
             "the fingerprint says something else")
         return isEqual
     }
@@ -124,7 +125,7 @@ struct TableLattice: Lattice, Equatable {
             let before = table
             let id = TableDraws.tasks.randomElement(using: &generator) ?? TableDraws.tasks[0]
             switch Int.random(in: 0..<5, using: &generator) {
-            case 0 where table.replica.record(id) == nil:
+            case 0 where table.replica.table.record(id) == nil:
                 table.step(
                     .submit(
                         TaskSpec(command: ["run", "\(number)"]), id: id,

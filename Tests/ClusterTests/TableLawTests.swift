@@ -134,14 +134,12 @@ import Testing
             rest.removeFirst(portion.count)
             let size = Int.random(in: 1...400, using: &generator)
             for part in TablePart.divide(portion, sizeBytesMax: size) {
-                let bytes = part.message {
-                    TableMessage.encodePush(ack: 0, reach: .none, into: &$0)
-                }
+                let bytes = part.message(after: TableMessage.pushHead(0, .none))
                 _ = TableLawTests.deliver(bytes, to: &other)
             }
         }
-        #expect(plain.canonicalBytes() == other.canonicalBytes())
-        #expect(plain.digest == other.digest)
+        #expect(plain.table.canonicalBytes() == other.table.canonicalBytes())
+        #expect(plain.table.digest == other.table.digest)
     }
 
     @Test(arguments: 0..<60 as Range<UInt64>)
@@ -155,10 +153,10 @@ import Testing
             let push = TableMessage.push(ack: 0, reach: .none, TableDeltas([delta])).encoded
             _ = TableLawTests.deliver(push, to: &origin)
             _ = TableLawTests.deliver(push, to: &byDeltas)
-            let states = TableDeltas(origin.records.map(TaskDelta.init))
+            let states = TableDeltas(origin.table.records.map(TaskDelta.init))
             let message = TableMessage.records(states, voids: [], isMore: false)
             _ = TableLawTests.deliver(message.encoded, to: &byStates)
-            #expect(byDeltas.canonicalBytes() == byStates.canonicalBytes())
+            #expect(byDeltas.table.canonicalBytes() == byStates.table.canonicalBytes())
         }
     }
 
@@ -181,27 +179,28 @@ import Testing
                 _ = TableLawTests.deliver(push, to: &right)
             }
         }
-        let question = TableMessage.context(DotPage(set: right.context), wantsReply: false)
+        let question = TableMessage.context(
+            DotPage(set: right.table.writes.context), wantsReply: false)
         let before = right
         for answer in TableLawTests.deliver(question.encoded, to: &left) {
             if case .records(let deltas, let voids, _)? = try? TableMessage(decoding: answer) {
                 for delta in deltas.readable {
-                    #expect(delta.dots.contains { !before.context.contains($0) })
+                    #expect(delta.dots.contains { !before.table.writes.context.contains($0) })
                 }
                 for void in voids {
-                    #expect(!before.context.contains(void.interval, of: void.origin))
+                    #expect(!before.table.writes.context.contains(void.interval, of: void.origin))
                 }
             }
             _ = TableLawTests.deliver(answer, to: &right)
         }
         // Replica 3 has heard everything, in the order in which it happened.
-        let reply = TableMessage.context(DotPage(set: left.context), wantsReply: false)
+        let reply = TableMessage.context(DotPage(set: left.table.writes.context), wantsReply: false)
         for answer in TableLawTests.deliver(reply.encoded, to: &right) {
             _ = TableLawTests.deliver(answer, to: &left)
         }
-        #expect(left.context.isSubset(of: right.context))
-        #expect(left.canonicalBytes() == right.canonicalBytes())
-        #expect(right.canonicalBytes() == both.canonicalBytes())
+        #expect(left.table.writes.context.isSubset(of: right.table.writes.context))
+        #expect(left.table.canonicalBytes() == right.table.canonicalBytes())
+        #expect(right.table.canonicalBytes() == both.table.canonicalBytes())
     }
 
     @Test(arguments: 0..<40 as Range<UInt64>)
@@ -221,7 +220,12 @@ import Testing
             }
         }
         var packets: [(to: Int, bytes: [UInt8])] = []
-        replicas[0].beginRanges(with: NodeID(Wide128(high: 0, low: 99))) { effect in
+        let peer = NodeID(Wide128(high: 0, low: 99))
+        let configuration = replicas[0].table.configuration
+        var io = TableIO(
+            node: peer, configuration: configuration, random: SeededGenerator(seed: 1), now: .zero)
+        RangeComparison(tasks: replicas[0].table.tasks).begin(with: peer, &io)
+        for effect in io.effects {
             if case .send(let bytes, _, _) = effect { packets.append((1, bytes)) }
         }
         var steps = 0
@@ -233,14 +237,15 @@ import Testing
             }
         }
         #expect(steps < 1_000)
-        #expect(replicas[0].canonicalBytes() == replicas[1].canonicalBytes())
+        #expect(replicas[0].table.canonicalBytes() == replicas[1].table.canonicalBytes())
     }
 
     // MARK: Queries
 
     private static func countsAreRight(in replica: TableReplica) -> Bool {
-        let counted = replica.stateCounts.filter { $0.value != 0 }
-        return counted == Dictionary(grouping: replica.records, by: \.state).mapValues(\.count)
+        let counted = replica.table.stateCounts.filter { $0.value != 0 }
+        return counted
+            == Dictionary(grouping: replica.table.records, by: \.state).mapValues(\.count)
     }
 
     @Test(arguments: 0..<60 as Range<UInt64>)
@@ -266,7 +271,7 @@ import Testing
         }
         bench.persistAll(0)
         bench.restart(0)
-        #expect(bench.replicas[0].stateCounts == [.queued: 10, .running: 10, .complete: 10])
+        #expect(bench.replicas[0].table.stateCounts == [.queued: 10, .running: 10, .complete: 10])
     }
 
     @Test(arguments: 0..<40 as Range<UInt64>)
@@ -286,7 +291,7 @@ import Testing
         }
         let push = TableMessage.push(ack: 0, reach: .none, TableDeltas(deltas))
         _ = TableLawTests.deliver(push.encoded, to: &replica)
-        let texts = replica.records.map(\.id.description)
+        let texts = replica.table.records.map(\.id.description)
         var fragments = ["", "-", "0-", "x", "é", "0190", String(repeating: "0", count: 40)]
         for text in texts {
             let count = Int.random(in: 1...36, using: &generator)
@@ -300,8 +305,8 @@ import Testing
                 !wanted.isEmpty && ($0.hasPrefix(wanted) || $0.hasSuffix(wanted))
             }
             #expect(
-                replica.ids(matching: fragment).map(\.description)
-                    == Array(found.prefix(TableReplica.matchesMax)))
+                replica.table.ids(matching: fragment).map(\.description)
+                    == Array(found.prefix(TaskTable.matchesMax)))
         }
     }
 }

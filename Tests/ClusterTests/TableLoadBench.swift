@@ -129,6 +129,6 @@ struct TableLoadBench {
     }
 
     var isConverged: Bool {
-        replicas.allSatisfy { $0.contentFingerprint == replicas[0].contentFingerprint }
+        replicas.allSatisfy { $0.table.contentFingerprint == replicas[0].table.contentFingerprint }
     }
 }

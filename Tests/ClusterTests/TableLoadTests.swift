@@ -77,9 +77,10 @@ import Testing
         bench.run(for: .seconds(10))
         #expect(bench.isConverged)
         let count = TableLoadTests.seconds * TableLoadTests.perSecond
-        #expect(bench.replicas.allSatisfy { $0.tasks.count == count })
+        #expect(bench.replicas.allSatisfy { $0.table.tasks.count == count })
         #expect(bench.copies.values.allSatisfy { $0 >= 2 } && bench.copies.count == count)
-        #expect(bench.replicas.allSatisfy { $0.submissions.isEmpty && $0.outbox.isEmpty })
+        #expect(
+            bench.replicas.allSatisfy { $0.push.submissions.isEmpty && $0.table.outbox.isEmpty })
     }
 
     @Test func `a node that hears nothing for a while costs the others nothing, and catches up`() {
@@ -107,7 +108,8 @@ import Testing
         bench.run(for: .seconds(20))
         #expect(bench.isConverged)
         #expect(bench.linkSizeBytesMax <= 8 << 20)
-        #expect(bench.replicas.allSatisfy { $0.submissions.isEmpty && $0.outbox.isEmpty })
+        #expect(
+            bench.replicas.allSatisfy { $0.push.submissions.isEmpty && $0.table.outbox.isEmpty })
     }
 
     @Test func `a link that carries less than is asked for does not fill with repetitions`() {
@@ -139,7 +141,7 @@ import Testing
             if number % 64 == 0 { bench.run(for: .milliseconds(10)) }
         }
         bench.run(for: .seconds(5))
-        let tableSizeBytes = bench.replicas[0].canonicalBytes().count
+        let tableSizeBytes = bench.replicas[0].table.canonicalBytes().count
         for (from, to) in [(0, 1), (1, 0)] {
             bench.links[from][to].queueSizeBytesMax = 16 << 20
             bench.links[from][to].sizeBytesPerSecond = 60_000
@@ -193,9 +195,9 @@ import Testing
                 bench.close(round * 10_000 + number, at: 1)
             }
             bench.settle(rounds: 20)
-            most = max(most, bench.replicas[0].closed.count)
+            most = max(most, bench.replicas[0].table.closed.count)
         }
-        #expect(bench.replicas[0].tasks.count == 0)
-        #expect(most <= TableReplica.closedSlack + 2 * 2_000)
+        #expect(bench.replicas[0].table.tasks.count == 0)
+        #expect(most <= TaskTable.closedSlack + 2 * 2_000)
     }
 }

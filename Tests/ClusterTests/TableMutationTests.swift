@@ -44,7 +44,7 @@ import Testing
         bench.step(0, .schedule(ScheduleWrite(kind: .run(id, run))))
         bench.step(0, .close(id, RunSkip(.missed, count: 9).outcome, token: nil, wall: wall))
         bench.settle(rounds: 30)
-        let last = bench.replicas[1].lastCollected(from: names.birth(1))
+        let last = bench.replicas[1].table.lastCollected(from: names.birth(1))
         return last == 9 ? nil : "a skipped run may start"
     }
 
@@ -62,7 +62,7 @@ import Testing
         bench.submit(2, after: [1])
         bench.close(1, at: 0)
         bench.settle(rounds: 30)
-        return bench.replicas[1].record(task(1)) != nil ? nil : "a needed parent is gone"
+        return bench.replicas[1].table.record(task(1)) != nil ? nil : "a needed parent is gone"
     }
 
     private func endedArray(_ bench: inout TableBench) -> String? {
@@ -71,7 +71,8 @@ import Testing
         bench.fold()
         bench.close(1, at: 0)
         bench.settle(rounds: 30)
-        return bench.replicas.allSatisfy(\.records.isEmpty) ? nil : "parts outlive their array"
+        return bench.replicas.allSatisfy(\.table.records.isEmpty)
+            ? nil : "parts outlive their array"
     }
 
     /// Of two changes the first is lost: the context must not claim it.
@@ -84,9 +85,9 @@ import Testing
         bench.persistAll(0)
         while !bench.packets.isEmpty { bench.deliver(0) }
         bench.persistAll(1)
-        let lost = Dot(origin: bench.replicas[0].origin, sequence: 1)
-        let isClaimed = bench.replicas[1].context.contains(lost)
-        guard bench.replicas[1].record(task(2)) != nil else { return "nothing has arrived" }
+        let lost = Dot(origin: bench.replicas[0].table.issuer.origin, sequence: 1)
+        let isClaimed = bench.replicas[1].table.writes.context.contains(lost)
+        guard bench.replicas[1].table.record(task(2)) != nil else { return "nothing has arrived" }
         return isClaimed ? "a change is claimed that was lost" : nil
     }
 
@@ -97,10 +98,10 @@ import Testing
         bench.disks[1][.task] = [:]
         bench.restart(1)
         // It is the one that lists what it has.
-        let digest = TableMessage.digest(bench.replicas[0].digest)
+        let digest = TableMessage.digest(bench.replicas[0].table.digest)
         bench.step(1, .received(digest.encoded, from: TableBench.id(0)))
         bench.settle(rounds: 40)
-        let isThere = bench.replicas.allSatisfy { $0.record(task(1)) != nil }
+        let isThere = bench.replicas.allSatisfy { $0.table.record(task(1)) != nil }
         return isThere ? nil : "a task is lost"
     }
 
@@ -113,7 +114,7 @@ import Testing
         bench.disks[1] = old
         bench.restart(1)
         bench.settle(rounds: 4)
-        let isGone = bench.replicas.allSatisfy { $0.record(task(1)) == nil }
+        let isGone = bench.replicas.allSatisfy { $0.table.record(task(1)) == nil }
         return isGone ? nil : "a collected task is back"
     }
 
@@ -129,7 +130,7 @@ import Testing
         bench.settle(rounds: 40)
         for index in 0...1 { bench.restart(index) }
         bench.settle(rounds: 4)
-        let isThere = bench.replicas.allSatisfy { $0.record(task(2)) != nil }
+        let isThere = bench.replicas.allSatisfy { $0.table.record(task(2)) != nil }
         return isThere ? nil : "a task is taken for another"
     }
 
@@ -142,12 +143,14 @@ import Testing
         bench.persistAll(0)
         bench.packets = []
         bench.now = bench.now + .milliseconds(10)
-        guard var row = bench.replicas[0].record(task(1))?.latestAttempt else { return "no row" }
+        guard var row = bench.replicas[0].table.record(task(1))?.latestAttempt else {
+            return "no row"
+        }
         row.phase = .complete
         row.exit = ExitStatus(code: 0)
         bench.step(0, .writeAttempt(task(1), row))
         while !bench.packets.isEmpty { bench.deliver(0) }
-        let first = bench.replicas[1].record(task(1))?.attempts.first { $0.token.index == 4 }
+        let first = bench.replicas[1].table.record(task(1))?.attempts.first { $0.token.index == 4 }
         return first?.phase == .running ? nil : "an attempt has another one's end"
     }
 
@@ -163,7 +166,7 @@ import Testing
         for packet in late where packet.to == 1 {
             bench.step(1, .received(packet.bytes, from: packet.from))
         }
-        let isCanceled = bench.replicas[1].record(task(1))?.isCancelRequested == true
+        let isCanceled = bench.replicas[1].table.record(task(1))?.isCancelRequested == true
         return isCanceled ? nil : "a wish is forgotten"
     }
 
@@ -173,7 +176,8 @@ import Testing
             0,
             .submit(spec, id: task(1), wall: WallTime(milliseconds: 1), wantedCopies: 2))
         bench.settle(rounds: 10)
-        return bench.replicas[1].record(task(1)) != nil ? nil : "a large task stays where it is"
+        return bench.replicas[1].table.record(task(1)) != nil
+            ? nil : "a large task stays where it is"
     }
 
     private func deafPeer(_ bench: inout TableBench) -> String? {

@@ -61,10 +61,10 @@ import Testing
             }
         }
         bench.settle()
-        let bytes = Set(bench.replicas.map { $0.canonicalBytes() })
+        let bytes = Set(bench.replicas.map { $0.table.canonicalBytes() })
         #expect(bytes.count == 1, "seed \(seed): the replicas differ")
         for (task, copies) in bench.copies where copies >= 1 {
-            #expect(bench.replicas[0].record(task) != nil, "seed \(seed): \(task) was lost")
+            #expect(bench.replicas[0].table.record(task) != nil, "seed \(seed): \(task) was lost")
         }
         #expect(!bench.copies.isEmpty)
     }
@@ -105,7 +105,7 @@ import Testing
         bench.submit(1, at: 0, copies: 31)
         bench.packets.removeAll { $0.to.isMultiple(of: 2) }
         exchange(in: &bench)
-        let holders = try #require(bench.replicas[0].submissions[task(1)]?.holders)
+        let holders = try #require(bench.replicas[0].push.submissions[task(1)]?.holders)
         #expect(!holders.isEmpty)
         for _ in 0..<2 {
             bench.now = bench.now + bench.configuration.resendInterval
@@ -129,10 +129,10 @@ import Testing
                 task(1), TaskOutcome(kind: .complete), token: nil,
                 wall: WallTime(milliseconds: 5)))
         bench.settle(rounds: 120)
-        #expect(bench.replicas.allSatisfy { $0.record(task(1)) == nil })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task(1)) == nil })
         bench.replicas[2] = stale
         bench.settle(rounds: 60)
-        #expect(bench.replicas.allSatisfy { $0.record(task(1)) == nil })
+        #expect(bench.replicas.allSatisfy { $0.table.record(task(1)) == nil })
     }
 
     @Test func `a report that comes late outranks a loss`() {
@@ -158,7 +158,7 @@ import Testing
             bench.step(
                 1, .received(Array(packet.bytes.prefix(count)), from: TableBench.id(0)))
         }
-        #expect(bench.replicas[1].records.isEmpty)
+        #expect(bench.replicas[1].table.records.isEmpty)
         for position in packet.bytes.indices {
             for bit in 0..<8 {
                 var flipped = packet.bytes

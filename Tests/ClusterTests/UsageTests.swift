@@ -48,7 +48,7 @@ import Testing
             now: WallTime(milliseconds: 1_000_000))
         var stepCount = 0
         while !scan.isDone, stepCount < 100 {
-            scan.step(over: rig.node)
+            rig.node.advance(&scan)
             stepCount += 1
             between(&rig)
         }

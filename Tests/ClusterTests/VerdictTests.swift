@@ -129,7 +129,7 @@ import Testing
         var spec = TaskSpec(command: ["true"])
         row.ask(&spec)
         submit(spec, to: 0, of: &pair)
-        let hindrance = WaitReport(pair.nodes[0], at: pair.now).obstacleEverywhere(
+        let hindrance = pair.nodes[0].waits(at: pair.now).obstacleEverywhere(
             to: VerdictTests.task)?.reason
         #expect((hindrance == nil) == (row.words == nil))
         if let words = row.words { #expect(hindrance?.contains(words) == true) }

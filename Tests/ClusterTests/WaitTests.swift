@@ -187,6 +187,6 @@ extension FileCluster {
     }
 
     fileprivate func wait(of task: TaskID, at index: Int) throws -> WaitReason? {
-        try node(index) { WaitReport($0, at: now).wait(of: task) }
+        try node(index) { $0.waits(at: now).wait(of: task) }
     }
 }

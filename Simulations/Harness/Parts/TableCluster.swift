@@ -71,7 +71,7 @@ package final class TableCluster {
             }
         }
         now = end
-        let missed = replicas.count { $0.record(task) == nil }
+        let missed = replicas.count { $0.table.record(task) == nil }
         return Outcome(
             residue: Double(missed) / Double(replicas.count),
             traffic: Double(messages) / Double(replicas.count))

@@ -40,7 +40,7 @@ struct ClusterAdmin: Sendable {
     /// Starts an operation; other requests are ignored.
     mutating func start(
         _ operation: NodeRequest, for request: RequestID, _ phase: Lifecycle.Phase,
-        _ membership: inout Membership, _ lock: LockNode, _ table: TableReplica, at now: Instant
+        _ membership: inout Membership, _ lock: LockNode, _ table: TaskTable, at now: Instant
     ) throws(Refusal) -> [Action] {
         switch operation {
         case .join(let seeds, let token):

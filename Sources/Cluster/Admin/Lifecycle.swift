@@ -113,7 +113,7 @@ struct Lifecycle: Sendable {
     /// Lease-bound tasks are free once the lease is over. Others would wait for ever, since the lock
     /// takes nothing back from a session that has ended. Only the lock knows which claims that
     /// session held, because a grant may have been lost on its way.
-    mutating func sessionLost(_ table: TableReplica) {
+    mutating func sessionLost(_ table: TaskTable) {
         if isHandingOver { needsFinalSession = table.hasTaskThatWaits }
     }
 
@@ -134,24 +134,24 @@ struct Lifecycle: Sendable {
 
     /// Starts to leave, by handing back all claims.
     mutating func leave(
-        for request: RequestID, hasSession: Bool, _ table: TableReplica, _ membership: Membership
+        for request: RequestID, hasSession: Bool, _ replica: TableReplica, _ membership: Membership
     ) throws(Refusal) -> [Action] {
         if case .leaving = phase { throw Refusal(.conflict, "this node is already leaving") }
         // Refuse early, so that no container is stopped in vain.
-        if table.peers.isEmpty, !membership.isLastMember {
-            let count = table.openTasks.count
+        if !replica.hasPeers, !membership.isLastMember {
+            let count = replica.table.openTasks.count
             guard count == 0 else { throw Lifecycle.onlyCopies(count) }
         }
         phase = .leaving(request)
-        if !hasSession { sessionLost(table) }
+        if !hasSession { sessionLost(replica.table) }
         return drain.interruptHandover() + [.endAllContainers(because: .handedBack)]
     }
 
     /// Claims and file trees are handed over: the table checks that peers have all unfinished tasks.
     func startHandover(
-        _ table: TableReplica, _ trees: TreeService, _ membership: Membership, at now: Instant
+        _ replica: TableReplica, _ trees: TreeService, _ membership: Membership, at now: Instant
     ) -> [Action] {
-        guard case .leaving(let request) = phase, !table.isHandingOver else { return [] }
+        guard case .leaving(let request) = phase, !replica.isHandingOver else { return [] }
         let unshared = membership.isLastMember ? [] : trees.unshared
         guard !unshared.contains(where: \.isPinned) else {
             return [.abortLeave, .refuse(request, Lifecycle.onlyCopyOfFiles)]
@@ -169,10 +169,10 @@ struct Lifecycle: Sendable {
 
     /// Leaves the lock's voters once peers have everything.
     mutating func finishHandover(
-        _ table: TableReplica, _ membership: Membership, at now: Instant
+        _ replica: TableReplica, _ membership: Membership, at now: Instant
     ) -> [Action] {
         guard case .leaving(let request) = phase, !needsFinalSession,
-            table.unsharedCount == 0 || membership.isLastMember
+            replica.unsharedCount == 0 || membership.isLastMember
         else { return [] }
         hasHandedOver = true
         let due = now + voteTransferWait
@@ -188,13 +188,13 @@ struct Lifecycle: Sendable {
 
     /// Gives up leaving if the step is still unfinished, and tells the client why.
     mutating func expired(
-        _ timer: Timer, _ table: TableReplica, _ lock: LockNode, _ membership: Membership
+        _ timer: Timer, _ replica: TableReplica, _ lock: LockNode, _ membership: Membership
     ) -> [Action] {
         switch timer {
         case .drain: return []
         case .handover(let request):
             guard phase == .leaving(request), !hasHandedOver else { return [] }
-            let count = table.unsharedCount
+            let count = replica.unsharedCount
             let hasOnlyCopies = count > 0 && !membership.isLastMember
             let refusal = hasOnlyCopies ? Lifecycle.onlyCopies(count) : Lifecycle.noQuorum
             return [.abortLeave, .refuse(request, refusal)]

@@ -13,7 +13,7 @@ struct RecoverOperation: Sendable {
     /// one.
     mutating func start(
         for request: RequestID, _ phase: Lifecycle.Phase, _ membership: Membership,
-        _ lock: LockNode, _ table: TableReplica, at now: Instant
+        _ lock: LockNode, _ table: TaskTable, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard self.request == nil, phase == .active else {
             throw Refusal(
@@ -82,7 +82,7 @@ struct RecoverOperation: Sendable {
 
 extension LockRecovery {
     /// Gathers all that the table knows about claims and outcomes.
-    fileprivate init(from table: TableReplica, amendments: [Amendment]) {
+    fileprivate init(from table: TaskTable, amendments: [Amendment]) {
         self.init()
         self.amendments = amendments
         for record in table.records {

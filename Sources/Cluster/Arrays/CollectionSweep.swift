@@ -13,7 +13,7 @@ struct CollectionSweep: Sendable {
     private var last: (collected: UInt64, appliedIndex: UInt64, time: Instant)?
 
     /// Whether to look now: this node leads, and table or lock have changed since the last look.
-    mutating func isDue(_ table: TableReplica, _ lock: LockNode, at now: Instant) -> Bool {
+    mutating func isDue(_ table: TaskTable, _ lock: LockNode, at now: Instant) -> Bool {
         guard lock.isLeader, !table.collected.isEmpty else { return false }
         let (collected, appliedIndex) = (table.collected.fingerprint, lock.appliedIndex)
         if let last {

@@ -85,11 +85,6 @@ struct NumberSet: Hashable, Sendable {
 
     /// The first range with a number that is at least this one.
     private func firstIndex(endingAfter number: Int) -> Int {
-        var (low, high) = (0, ranges.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if ranges[middle].upperBound <= number { low = middle + 1 } else { high = middle }
-        }
-        return low
+        ranges.partitionPoint { $0.upperBound <= number }
     }
 }

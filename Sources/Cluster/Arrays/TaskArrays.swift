@@ -35,10 +35,9 @@ struct TaskArrays: Sendable {
     private var timers = TimerHeap<TaskID>()
     private var deadlines: [TaskID: Instant] = [:]
     private var lastStep: Instant
-    var sweep = CollectionSweep()
 
     /// Reads the arrays of a restored table.
-    init(node: NodeID, _ configuration: NodeConfiguration, _ table: TableReplica, at now: Instant) {
+    init(node: NodeID, _ configuration: NodeConfiguration, _ table: TaskTable, at now: Instant) {
         self.node = node
         mutation = configuration.mutation
         eligibility = Eligibility(configuration)
@@ -50,7 +49,7 @@ struct TaskArrays: Sendable {
     }
 
     /// The node's capacity has changed, and with it the arrays that it can run.
-    mutating func reconfigure(_ configuration: NodeConfiguration, _ table: TableReplica) {
+    mutating func reconfigure(_ configuration: NodeConfiguration, _ table: TaskTable) {
         eligibility = Eligibility(configuration)
         for id in index.open.sorted() {
             guard let spec = table.record(id)?.spec else { continue }
@@ -62,7 +61,7 @@ struct TaskArrays: Sendable {
     // MARK: The table
 
     /// Takes in a record that has grown.
-    mutating func changed(_ task: TaskID, _ table: TableReplica, at now: Instant) -> [Action] {
+    mutating func changed(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
         guard let record = table.record(task) else { return [] }
         switch record.spec.arrayRole {
         case nil: return []
@@ -105,7 +104,7 @@ struct TaskArrays: Sendable {
     }
 
     /// The lock has granted a task; returns its record, or `nil` if it is to be released.
-    mutating func granted(_ task: TaskID, _ table: TableReplica, at now: Instant) -> TaskRecord? {
+    mutating func granted(_ task: TaskID, _ table: TaskTable, at now: Instant) -> TaskRecord? {
         guard let record = candidate(task, table) else { return nil }
         // A lock that was recovered may have forgotten what the table has collected.
         if setAside(task, at: now) != nil, table.isCollected(record.birth) { return nil }
@@ -169,7 +168,7 @@ struct TaskArrays: Sendable {
 
     /// Serves the next array that needs it; `nil` when there is none.
     mutating func step(
-        _ table: TableReplica, _ scheduler: Scheduler, _ membership: Membership, _ lock: LockNode,
+        _ table: TaskTable, _ scheduler: Scheduler, _ membership: Membership, _ lock: LockNode,
         _ clock: WallClock, at now: Instant
     ) -> [Action]? {
         lastStep = now
@@ -199,7 +198,7 @@ struct TaskArrays: Sendable {
     // MARK: Queries
 
     /// A task's row, or the made-up record of a chunk that is on offer.
-    func candidate(_ task: TaskID, _ table: TableReplica) -> TaskRecord? {
+    func candidate(_ task: TaskID, _ table: TaskTable) -> TaskRecord? {
         table.record(task)
             ?? index.offers[task].flatMap { table.record($0.array)?.queuedChunk($0.number) }
     }
@@ -223,7 +222,7 @@ struct TaskArrays: Sendable {
     }
 
     /// How many tasks and arrays are in each visible state.
-    func stateCounts(_ table: TableReplica) -> [TaskState: Int] {
+    func stateCounts(_ table: TaskTable) -> [TaskState: Int] {
         var counts = table.stateCounts
         guard !index.running.isEmpty else { return counts }
         counts[.queued, default: 0] -= index.running.count
@@ -269,7 +268,7 @@ struct TaskArrays: Sendable {
     }
 
     private mutating func arrayChanged(
-        _ record: TaskRecord, _ spec: ArraySpec, _ table: TableReplica, at now: Instant
+        _ record: TaskRecord, _ spec: ArraySpec, _ table: TaskTable, at now: Instant
     ) -> [Action] {
         let id = record.id
         let wasCanceled = tracked[id]?.isCanceled

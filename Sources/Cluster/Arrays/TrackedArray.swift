@@ -112,7 +112,7 @@ struct TrackedArray: Sendable {
 
     /// Works out what the node does next for the array.
     mutating func step(
-        _ context: ArrayContext, _ table: TableReplica, isAttended: (TaskRecord) -> Bool
+        _ context: ArrayContext, _ table: TaskTable, isAttended: (TaskRecord) -> Bool
     ) -> ArrayStep {
         var step = ArrayStep()
         step.isStopped = isStopped
@@ -229,7 +229,7 @@ struct TrackedArray: Sendable {
     /// Another node may have found a parent collected whose end this one had seen. The array then
     /// fails, and must not pass for canceled because that news is still on its way.
     private mutating func findCause(
-        _ context: ArrayContext, _ table: TableReplica, into step: inout ArrayStep
+        _ context: ArrayContext, _ table: TaskTable, into step: inout ArrayStep
     ) -> Bool {
         guard progress.hasStoppedChunks, !isCanceled, !hasTooManyFailures, orphanedOutcome == nil,
             let dependencies = table.record(names.array)?.spec.dependencies, !dependencies.isEmpty

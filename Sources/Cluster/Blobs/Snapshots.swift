@@ -46,7 +46,7 @@ struct Snapshots: Sendable {
 
     /// Starts a snapshot for a client.
     mutating func take(
-        of task: TaskID, path: String?, for request: RequestID, _ table: TableReplica,
+        of task: TaskID, path: String?, for request: RequestID, _ table: TaskTable,
         _ membership: Membership, _ counter: inout QueryCounter, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard let record = table.record(task) else { throw .noSuchTask(task) }
@@ -66,7 +66,7 @@ struct Snapshots: Sendable {
 
     /// Takes in a peer's query or answer; other messages are ignored.
     mutating func received(
-        _ message: BlobMessage, from peer: NodeID, _ table: TableReplica,
+        _ message: BlobMessage, from peer: NodeID, _ table: TaskTable,
         _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         switch message {

@@ -94,7 +94,7 @@ struct TreeIndex: Sendable {
     /// Takes a record that has changed.
     ///
     /// - Returns: The trees that the table has begun or ceased to name.
-    mutating func update(_ record: TaskRecord, _ table: TableReplica) -> [BlobDigest] {
+    mutating func update(_ record: TaskRecord, _ table: TaskTable) -> [BlobDigest] {
         let (task, spec) = (record.id, record.spec)
         if spec.files != nil { tasksWithFiles.insert(task) }
         if spec.array != nil || !spec.dependencies.isEmpty { arraysAndDependents.insert(task) }
@@ -116,7 +116,7 @@ struct TreeIndex: Sendable {
     /// A record was collected; returns the trees that the table has ceased to name.
     ///
     /// Repair sends `collected` before records, so a chunk may go before the page with its result comes.
-    mutating func remove(_ task: TaskID, _ table: TableReplica) -> [BlobDigest] {
+    mutating func remove(_ task: TaskID, _ table: TaskTable) -> [BlobDigest] {
         tasksWithFiles.remove(task)
         arraysAndDependents.remove(task)
         timedTasks.remove(task)
@@ -148,7 +148,7 @@ struct TreeIndex: Sendable {
 
     // MARK: Counting
 
-    private mutating func name(_ found: [Found], in record: TaskRecord, _ table: TableReplica)
+    private mutating func name(_ found: [Found], in record: TaskRecord, _ table: TaskTable)
         -> [BlobDigest]
     {
         let (task, references) = (record.id, found.map(\.reference))

@@ -45,8 +45,6 @@ struct TreeService: Sendable {
     private(set) var searches = TreeSearches()
     private(set) var copies: TreeCopies
     private(set) var repair: TreeRepair
-    /// The trees that clients have asked for of running tasks' files.
-    var snapshots: Snapshots
     /// The reachable peers that have `FeatureLevel.files`.
     private var peers: [NodeID] = []
     /// The peers whose copies do not count during a handover.
@@ -57,8 +55,7 @@ struct TreeService: Sendable {
     private(set) var hasInventory = false
 
     init(
-        node: NodeID, _ configuration: NodeConfiguration, _ table: TableReplica,
-        counter: QueryCounter
+        node: NodeID, _ configuration: NodeConfiguration, _ table: TaskTable, counter: QueryCounter
     ) {
         let timing = BlobTiming(profile: configuration.profile)
         mutation = configuration.mutation
@@ -66,7 +63,6 @@ struct TreeService: Sendable {
         stored = TreeRetention(timing: timing)
         copies = TreeCopies(timing: timing)
         repair = TreeRepair(timing: timing)
-        snapshots = Snapshots(node: node, timing: timing)
         self.counter = counter
         for record in table.records { _ = index.update(record, table) }
     }
@@ -100,7 +96,7 @@ struct TreeService: Sendable {
     }
 
     /// A task's record has changed, or was collected.
-    mutating func taskChanged(_ task: TaskID, _ table: TableReplica, at now: Instant) -> [Action] {
+    mutating func taskChanged(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
         let trees = table.record(task).map { index.update($0, table) } ?? index.remove(task, table)
         return trees.flatMap { tree in
             stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)

@@ -33,7 +33,7 @@ struct DelayedStarts: Sendable {
     }
 
     /// Lets the tasks start whose time has come.
-    mutating func release(upTo reached: WallTime, _ table: TableReplica) -> [Action] {
+    mutating func release(upTo reached: WallTime, _ table: TaskTable) -> [Action] {
         var actions: [Action] = []
         for _ in 0..<DelayedStarts.releasesMax {
             guard let task = order.popDue(at: reached) else { break }

@@ -16,7 +16,7 @@ package struct ChunkResults: Sendable {
     /// The chunks whose result is only in their rows.
     private let unpaged: [Chunk]
 
-    init(of array: TaskID, _ table: TableReplica) {
+    init(of array: TaskID, _ table: TaskTable) {
         pages = table.resultPages(of: array)
         unpaged = table.chunkRows(of: array).compactMap { row in
             guard let number = row.spec.chunk?.number, let outcome = row.outcome,
@@ -45,7 +45,7 @@ package struct ChunkResults: Sendable {
     }
 }
 
-extension TableReplica {
+extension TaskTable {
     /// Whether a result page on this node has a chunk's result.
     func isPaged(_ chunk: ChunkID) -> Bool {
         let (page, position) = chunk.number.quotientAndRemainder(dividingBy: ResultPage.chunkCount)

@@ -63,7 +63,7 @@ struct DependencyGraph: Sendable {
     // MARK: Events
 
     /// A record has changed, or was collected.
-    mutating func update(_ task: TaskID, _ record: TaskRecord?, _ table: TableReplica) -> Changes {
+    mutating func update(_ task: TaskID, _ record: TaskRecord?, _ table: TaskTable) -> Changes {
         var changes = Changes()
         if let array = record?.spec.owningArray {
             if lackingResults.contains(array) { decideEdges(of: array, table, &changes) }
@@ -86,7 +86,7 @@ struct DependencyGraph: Sendable {
     }
 
     /// Looks for parents that were collected before this node ever had them; no event reports those.
-    mutating func checkUnknownParents(_ table: TableReplica) -> Changes {
+    mutating func checkUnknownParents(_ table: TaskTable) -> Changes {
         var changes = Changes()
         for parent in unknown.filter({ table.isCollected($0.value) }).keys.sorted() {
             parentCollected(parent, &changes)
@@ -126,8 +126,7 @@ struct DependencyGraph: Sendable {
     // MARK: Dependents
 
     private mutating func track(
-        _ task: TaskID, _ dependencies: [Dependency], _ table: TableReplica,
-        _ changes: inout Changes
+        _ task: TaskID, _ dependencies: [Dependency], _ table: TaskTable, _ changes: inout Changes
     ) {
         var dependent = Dependent(dependencies: dependencies)
         for dependency in dependencies {
@@ -187,12 +186,12 @@ struct DependencyGraph: Sendable {
         return (parent.outcome ?? parent.reportedOutcome)?.kind
     }
 
-    private func hasResults(_ parent: TaskRecord, _ table: TableReplica) -> Bool {
+    private func hasResults(_ parent: TaskRecord, _ table: TaskTable) -> Bool {
         mutation.isOn(.importsPartOfOutputs) || ParentOutputs.areKnown(of: parent, table)
     }
 
     private mutating func decideEdges(
-        of parent: TaskID, _ table: TableReplica, _ changes: inout Changes
+        of parent: TaskID, _ table: TaskTable, _ changes: inout Changes
     ) {
         guard let record = table.record(parent), let kind = endKind(of: record) else { return }
         let hasResults = hasResults(record, table)

@@ -8,7 +8,7 @@ struct DependencyReport {
     let record: TaskRecord
     let gate: StartGate
     let arrays: TaskArrays
-    let table: TableReplica
+    let table: TaskTable
     /// Why its schedule holds the task back, if it does.
     let scheduleObstacle: String?
     /// Why this node takes no time as reached, if it knows that its clock differs from others.

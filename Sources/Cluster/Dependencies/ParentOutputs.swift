@@ -16,7 +16,7 @@ struct ParentOutputs {
     private(set) var unpackTime = Duration.zero
 
     /// Finds the trees in the parents' committed outcomes.
-    init(for spec: TaskSpec, _ table: TableReplica, mutation: NodeMutation?) throws(Failure) {
+    init(for spec: TaskSpec, _ table: TaskTable, mutation: NodeMutation?) throws(Failure) {
         for dependency in spec.dependencies {
             guard let path = dependency.upload else { continue }
             guard let parent = table.record(dependency.parent), let outcome = parent.outcome,
@@ -43,14 +43,14 @@ struct ParentOutputs {
     /// Whether this node knows what an ended parent has left: for an array, every chunk's result.
     ///
     /// An array's close may arrive before its summary and its pages.
-    static func areKnown(of parent: TaskRecord, _ table: TableReplica) -> Bool {
+    static func areKnown(of parent: TaskRecord, _ table: TaskTable) -> Bool {
         guard let array = parent.spec.array else { return true }
         return ChunkResults(of: parent.id, table).count >= array.chunkCount
     }
 
     /// The files of an array that the parent is a retry of, with those of all its complete members.
     private mutating func files(
-        of earlier: RetriedArray, _ table: TableReplica, for imported: inout ImportedFiles
+        of earlier: RetriedArray, _ table: TaskTable, for imported: inout ImportedFiles
     ) throws(Failure) -> [ChunkFiles] {
         if let array = table.record(earlier.id)?.spec.array {
             let found = try files(of: earlier.id, array, table, for: &imported)
@@ -66,7 +66,7 @@ struct ParentOutputs {
 
     /// The files of the chunks that have a complete member, in order.
     private mutating func files(
-        of id: TaskID, _ array: ArraySpec, _ table: TableReplica, for imported: inout ImportedFiles
+        of id: TaskID, _ array: ArraySpec, _ table: TaskTable, for imported: inout ImportedFiles
     ) throws(Failure) -> (chunks: [ChunkFiles], completeCount: Int) {
         var completeCount = 0
         var found: [(outputs: AttemptOutputs, indices: MemberIndices, failed: MemberIndices)] = []

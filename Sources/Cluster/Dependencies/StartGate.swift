@@ -54,7 +54,7 @@ struct StartGate: Sendable {
     // MARK: Events
 
     /// Reads the restored table.
-    mutating func start(_ table: TableReplica, _ ring: CandidateRing, at now: Instant) -> [Action] {
+    mutating func start(_ table: TaskTable, _ ring: CandidateRing, at now: Instant) -> [Action] {
         table.openTasks.flatMap { task in
             // The node offers every open task after this.
             taskChanged(task, table, ring, at: now).filter {
@@ -65,7 +65,7 @@ struct StartGate: Sendable {
 
     /// A record has changed, or was collected.
     mutating func taskChanged(
-        _ task: TaskID, _ table: TableReplica, _ ring: CandidateRing, at now: Instant
+        _ task: TaskID, _ table: TaskTable, _ ring: CandidateRing, at now: Instant
     ) -> [Action] {
         guard isEnabled else { return [] }
         let record = table.record(task)
@@ -79,12 +79,12 @@ struct StartGate: Sendable {
     }
 
     /// Most clocks have passed this time.
-    mutating func timeReached(_ time: WallTime, _ table: TableReplica) -> [Action] {
+    mutating func timeReached(_ time: WallTime, _ table: TaskTable) -> [Action] {
         delays.release(upTo: time, table)
     }
 
     /// Carries out a command.
-    mutating func handle(_ command: Command, _ table: TableReplica, at now: Instant) -> [Action] {
+    mutating func handle(_ command: Command, _ table: TaskTable, at now: Instant) -> [Action] {
         switch command {
         case .hold(let selection):
             guard !mutation.isOn(.skipsCancelHold) else { return [] }
@@ -97,7 +97,7 @@ struct StartGate: Sendable {
 
     /// A peer asks for a hold; it gets no answer when there is no room for one.
     mutating func hold(
-        _ selection: CancelSelection, for peer: NodeID, _ table: TableReplica, at now: Instant
+        _ selection: CancelSelection, for peer: NodeID, _ table: TaskTable, at now: Instant
     ) -> [Action] {
         let answer = Action.send(cancel: .held(selection.number), to: peer)
         guard !mutation.isOn(.skipsCancelHold) else { return [answer] }
@@ -106,7 +106,7 @@ struct StartGate: Sendable {
 
     /// Acts on a deadline, if it still matters.
     mutating func expired(
-        _ timer: Timer, _ table: TableReplica, _ ring: CandidateRing, at now: Instant
+        _ timer: Timer, _ table: TaskTable, _ ring: CandidateRing, at now: Instant
     ) -> [Action] {
         switch timer {
         case .closesDue: return []
@@ -119,7 +119,7 @@ struct StartGate: Sendable {
 
     /// The closes for which the lock has room; call it after every event.
     mutating func dueCloses(
-        _ lock: LockNode, _ table: TableReplica, _ membership: Membership, at now: Instant
+        _ lock: LockNode, _ table: TaskTable, _ membership: Membership, at now: Instant
     ) -> [Action] {
         closes.take(room: CloseQueue.queuedMax - lock.pendingOperationCount, at: now) {
             [graph] task in
@@ -166,7 +166,7 @@ struct StartGate: Sendable {
     // MARK: Rules
 
     private mutating func apply(
-        _ changes: DependencyGraph.Changes, _ table: TableReplica, _ ring: CandidateRing,
+        _ changes: DependencyGraph.Changes, _ table: TaskTable, _ ring: CandidateRing,
         at now: Instant
     ) -> [Action] {
         var actions: [Action] = changes.uploadSources.map {
@@ -211,7 +211,7 @@ struct StartGate: Sendable {
     }
 }
 
-extension TableReplica {
+extension TaskTable {
     /// Shows a task to the scheduler again, and for an array its chunks that have open rows.
     func reconsiderWithChunks(_ task: TaskID) -> [Action] {
         [.reconsider(task)]

@@ -6,7 +6,7 @@ extension TaskSpec {
     /// Parents must be known already, so there are no cycles. `known` is the spec of an earlier
     /// submission with the same ID, whose parents may have been collected since.
     func resolvingParents(
-        as task: TaskID, known: TaskSpec?, _ table: TableReplica
+        as task: TaskID, known: TaskSpec?, _ table: TaskTable
     ) throws(Refusal) -> TaskSpec {
         guard dependencies.count <= Dependency.countMax else {
             throw Refusal(
@@ -27,7 +27,7 @@ extension TaskSpec {
     }
 
     /// Refuses to take files from a retry while a member would give the task only the retry's own.
-    func checkRetriedParents(_ table: TableReplica, _ features: FeatureGate) throws(Refusal) {
+    func checkRetriedParents(_ table: TaskTable, _ features: FeatureGate) throws(Refusal) {
         guard !features.isOpen(.release3) else { return }
         for dependency in dependencies where dependency.upload != nil {
             guard table.record(dependency.parent)?.spec.retried.isEmpty == false else { continue }
@@ -42,7 +42,7 @@ extension TaskSpec {
 
 extension Dependency {
     fileprivate func checkedParent(
-        of task: TaskID, _ table: TableReplica
+        of task: TaskID, _ table: TaskTable
     ) throws(Refusal) -> TaskRecord {
         guard parent != task else {
             throw Refusal(.invalid, "task \(task) can't depend on itself; name an earlier task")

@@ -28,7 +28,7 @@ struct ArrayReport {
     }
 
     /// The state of every member.
-    var memberStates: MemberStates { MemberStates(array.progress, rest: restState) }
+    var memberStates: MemberStates { MemberStates(progress: array.progress, rest: restState) }
 
     /// Why no node starts another chunk, whatever room it has; `nil` when one may.
     var obstacle: String? {

@@ -1,6 +1,6 @@
 import Gossip
 import Lock
-package import Model
+import Model
 
 /// Whether work can start, how many more nodes may fail, and what is wrong, as one node sees it.
 ///
@@ -90,23 +90,16 @@ package struct ClusterHealth: Hashable, Sendable {
     /// Failures first, the gravest of them first.
     package let findings: [Finding]
 
-    /// How long a daemon that has had no lease yet counts as ready without a quorum.
-    ///
-    /// A script that starts a whole cluster may wait for each node before it starts the next.
-    static let startGrace: Duration = .seconds(60)
-
-    /// Examines a node's view of its cluster.
-    package init(of node: Node, at now: Instant) {
-        let checks = HealthChecks(of: node, at: now)
-        nodeName = node.configuration.name
+    init(_ checks: HealthChecks) {
+        nodeName = checks.configuration.name
         nodeCount = checks.members.count
         aliveCount = checks.members.count { $0.state.isInReach }
         let workers = checks.workers
         acceptingCount = workers.count
         unconfirmedCount = workers.count { checks.troubles(of: $0) == nil }
-        voterCount = node.lock.voters.count
+        voterCount = checks.lock.voters.count
         reachableVoterCount = checks.members.count {
-            $0.state.isInReach && node.lock.voters.contains($0.id)
+            $0.state.isInReach && checks.lock.voters.contains($0.id)
                 && checks.troubles(of: $0)?.contains(.voteLost) != true
         }
         let all = checks.findings
@@ -140,20 +133,5 @@ package struct ClusterHealth: Hashable, Sendable {
         if quorumMargin > 0 { return "\(counted(quorumMargin, "more node")) may fail \(voters)" }
         guard quorumMargin < 0 else { return "No voter may fail \(voters)" }
         return "\(counted(-quorumMargin, "voter")) must return \(voters)"
-    }
-
-    /// Why a node should get no requests from a load balancer; `nil` when it is ready.
-    ///
-    /// It names no node, since anybody may ask.
-    package static func unreadiness(of node: Node, at now: Instant) -> Refusal? {
-        if let refusal = node.hindrance { return refusal }
-        let isStarting =
-            node.lease.guardDeadline == nil && now - node.lifecycle.started < startGrace
-        guard !isStarting, QuorumLoss(diagnosing: node.lock, node.membership) != nil else {
-            return nil
-        }
-        return Refusal(
-            .unavailable,
-            "no task can start: the lock has no quorum; run 'client health' for details")
     }
 }

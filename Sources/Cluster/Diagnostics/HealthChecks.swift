@@ -9,42 +9,39 @@ struct HealthChecks {
     /// How many versions a message names.
     private static let versionsMax = 4
 
-    private let node: Node
-    private let now: Instant
+    let id: NodeID
+    let configuration: NodeConfiguration
+    let lock: LockNode
+    let table: TaskTable
+    let scheduler: Scheduler
+    let features: FeatureGate
+    let clock: NodeClock
     /// The members that have not left and were not evicted, in order of their names.
     let members: [MemberInfo]
-    private let quorumLoss: QuorumLoss?
-    private let ownTroubles: [NodeTrouble]
-    /// Why the lock gives this node no task.
-    private var lockFinding: Finding?
-
-    init(of node: Node, at now: Instant) {
-        self.node = node
-        self.now = now
-        members = node.membership.members.filter { $0.state != .left && $0.state != .evicted }
-            .sorted { ($0.name, $0.id) < ($1.name, $1.id) }
-        quorumLoss = QuorumLoss(diagnosing: node.lock, node.membership)
-        ownTroubles = NodeTrouble.all(of: node, at: now)
-        lockFinding = checkLock()
-    }
+    /// Why this node is no member, if it is none.
+    let hindrance: Refusal?
+    let quorumLoss: QuorumLoss?
+    let takesWork: Bool
+    let ownTroubles: [NodeTrouble]
+    let now: Instant
 
     /// What is wrong with a reachable member, beside the lock as a whole; `nil` when it does not say.
     func troubles(of member: MemberInfo) -> [NodeTrouble]? {
-        let all = member.id == node.id ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
-        return lockFinding == nil ? all : all?.filter { !$0.concernsLock }
+        let all = member.id == id ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
+        return isLockWorking ? all : all?.filter { !$0.concernsLock }
     }
 
     /// The reachable members that take tasks.
     var workers: [MemberInfo] {
         members.filter {
             $0.state.isInReach && $0.metadata.isEligible
-                && ($0.id != node.id || node.lifecycle.takesWork)
+                && ($0.id != id || takesWork)
                 && troubles(of: $0)?.contains(where: \.stopsWork) != true
         }
     }
 
     var findings: [Finding] {
-        if let refusal = node.hindrance {
+        if let refusal = hindrance {
             let remedy = "ask another node, or run 'daemon join' with a new --data-dir"
             return [Finding(code: .notMember, message: refusal.message, remedy: remedy, nodes: [])]
         }
@@ -59,40 +56,44 @@ struct HealthChecks {
 
     private var hasQuorum: Bool { quorumLoss == nil }
 
-    private func checkLock() -> Finding? {
+    /// Whether there is no `lockFinding`; cheaper than wording it.
+    private var isLockWorking: Bool {
+        hasQuorum && !lock.isRecovering && lock.holdsLease(at: now) && stalledLock == nil
+    }
+
+    /// Why the lock gives this node no task.
+    private var lockFinding: Finding? {
         if let loss = quorumLoss {
-            let absent = members.filter { node.lock.voters.contains($0.id) && !$0.state.isInReach }
+            let absent = members.filter { lock.voters.contains($0.id) && !$0.state.isInReach }
             return finding(.noQuorum, absent, loss.description, loss.remedy)
         }
-        if let wait = WaitReport(node, at: now).lockWait, wait.kind == .recovery {
+        if let wait = lock.recoveryWait(at: now) {
             let left = wait.timeLeft.map { " (about \($0.secondsRoundedUp) s left)" } ?? ""
             let remedy = wait.remedy ?? "wait: tasks then start by themselves"
             return finding(.recovering, [], wait.reason + left, remedy)
         }
-        guard !node.lock.holdsLease(at: now) else { return stalledLock }
-        return local(
-            .noLease, "has no lease from the lock, and starts no task",
-            "if it has just started, wait a few seconds; otherwise read its log, and check its "
-                + "network and its CPU")
+        guard !lock.holdsLease(at: now) else { return stalledLock }
+        return Finding(
+            code: .noLease,
+            message: "node \(configuration.name) has no lease from the lock, and starts no task",
+            remedy: "if it has just started, wait a few seconds; otherwise read its log, and check "
+                + "its network and its CPU", nodes: [configuration.name])
     }
 
     /// Voters whose disks hang still renew leases, but commit nothing.
     private var stalledLock: Finding? {
-        guard let seconds = overdueSeconds(since: node.lock.unansweredSince) else { return nil }
+        guard let since = lock.unansweredSince, now - since > configuration.lock.leaseLength else {
+            return nil
+        }
+        let seconds = Int((now - since).seconds)
         return finding(
-            .lockStalled, members.filter { node.lock.voters.contains($0.id) },
-            "the lock has not answered a request of node \(node.configuration.name) for \(seconds) s",
+            .lockStalled, members.filter { lock.voters.contains($0.id) },
+            "the lock has not answered a request of node \(configuration.name) for \(seconds) s",
             "check the voters' disks, which may be full, slow or hanging")
     }
 
-    /// How long something has been unanswered, if that is longer than a lease.
-    private func overdueSeconds(since start: Instant?) -> Int? {
-        guard let start, now - start > node.configuration.lock.leaseLength else { return nil }
-        return Int((now - start).seconds)
-    }
-
     private var voters: Finding? {
-        let voters = node.lock.voters
+        let voters = lock.voters
         guard hasQuorum, !voters.isEmpty else { return nil }
         let wanted = VoterChoice.voterCount(among: members.count)
         if voters.count < wanted, members.count(where: { $0.state.isInReach }) >= wanted {
@@ -141,7 +142,7 @@ struct HealthChecks {
         // From a minority, nodes that are working fine look dead.
         guard hasQuorum else {
             return finding(
-                .nodeDead, dead, "\(subject(dead)) unreachable from \(node.configuration.name)",
+                .nodeDead, dead, "\(subject(dead)) unreachable from \(configuration.name)",
                 "run 'client health' on other machines too: this node may be the one that is cut off"
             )
         }
@@ -156,8 +157,8 @@ struct HealthChecks {
         var count = 0
         let holders = members.filter { member in
             guard member.state == .dead else { return false }
-            let held = node.scheduler.holders.tasks(of: member.id).count { task in
-                node.table.record(task).map(node.scheduler.waitsForHolder) ?? false
+            let held = scheduler.holders.tasks(of: member.id).count { task in
+                table.record(task).map(scheduler.waitsForHolder) ?? false
             }
             count += held
             return held > 0
@@ -207,7 +208,7 @@ struct HealthChecks {
     // MARK: Versions
 
     private var versions: Finding? {
-        let own = (node.configuration.features, node.configuration.version)
+        let own = (configuration.features, configuration.version)
         let others = members.filter { ($0.metadata.features, $0.metadata.version) != own }
         guard !others.isEmpty else { return nil }
         let releases = Dictionary(grouping: members, by: \.metadata.release).sorted {
@@ -219,8 +220,7 @@ struct HealthChecks {
             "the nodes run different versions ("
             + shown.prefix(HealthChecks.versionsMax).joined(separator: "; ")
             + (rest > 0 ? "; and \(rest) more)" : ")")
-        let older =
-            node.features.isOpen(own.0) ? [] : others.filter { $0.metadata.features < own.0 }
+        let older = features.isOpen(own.0) ? [] : others.filter { $0.metadata.features < own.0 }
         guard !older.isEmpty else {
             return finding(.mixedVersions, others, text, "finish the upgrade")
         }
@@ -258,14 +258,14 @@ struct HealthChecks {
             var found = finding(
                 trouble.code, nodes, "\(list(nodes)) \(trouble.predicate(isPlural: isPlural))",
                 remedy(for: trouble, on: isPlural ? "each of them" : nodes[0].name))
-            found.isPeersOwn = !nodes.contains { $0.id == node.id }
+            found.isPeersOwn = !nodes.contains { $0.id == id }
             return found
         }
     }
 
     /// Only a working lock shows that a node without a vote is not all that is left of its cluster.
     private func remedy(for trouble: NodeTrouble, on name: String) -> String? {
-        guard trouble == .voteLost, lockFinding != nil else { return trouble.remedy(on: name) }
+        guard trouble == .voteLost, !isLockWorking else { return trouble.remedy(on: name) }
         return
             "keep the data directory of \(name), which may be the last copy; start the voters, or "
             + "run 'daemon recover-lock' if they are permanently lost"
@@ -274,10 +274,10 @@ struct HealthChecks {
     /// Nodes compare clocks only while a schedule or a start time depends on them.
     private var clocks: Finding? {
         let remedy = "synchronize the nodes' clocks, for example with NTP"
-        if let problem = node.clock.agreement.problem(of: node.configuration.name) {
-            return finding(.clockSkew, members.filter { $0.id == node.id }, problem, remedy)
+        if let problem = clock.agreement.problem(of: configuration.name) {
+            return finding(.clockSkew, members.filter { $0.id == id }, problem, remedy)
         }
-        let skewed = node.clock.agreement.skewedPeers(own: node.clock.wall.time(at: now), at: now)
+        let skewed = clock.agreement.skewedPeers(own: clock.wall.time(at: now), at: now)
         let nodes = members.filter { skewed.contains($0.id) }
         guard !nodes.isEmpty else { return nil }
         let text =
@@ -292,12 +292,6 @@ struct HealthChecks {
         _ code: Finding.Code, _ nodes: [MemberInfo], _ message: String, _ remedy: String?
     ) -> Finding {
         Finding(code: code, message: message, remedy: remedy, nodes: nodes.map(\.name))
-    }
-
-    private func local(_ code: Finding.Code, _ predicate: String, _ remedy: String) -> Finding {
-        let name = node.configuration.name
-        return Finding(
-            code: code, message: "node \(name) \(predicate)", remedy: remedy, nodes: [name])
     }
 
     /// "node a", or "nodes a, b".

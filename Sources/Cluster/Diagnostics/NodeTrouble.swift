@@ -1,6 +1,4 @@
 import Gossip
-import Lock
-import Model
 
 /// Something that is wrong with one node, and that only that node can find out.
 ///
@@ -29,11 +27,6 @@ enum NodeTrouble: UInt16, CaseIterable, Sendable {
         }
     }
 
-    /// What is wrong with this node at the moment.
-    static func all(of node: Node, at now: Instant) -> [NodeTrouble] {
-        allCases.filter { $0.applies(to: node, at: now) }
-    }
-
     var bit: UInt16 { 1 << rawValue }
 
     /// Whether the node starts no task of the usual size.
@@ -46,37 +39,6 @@ enum NodeTrouble: UInt16, CaseIterable, Sendable {
 
     /// Whether a fault of the whole lock causes it too.
     var concernsLock: Bool { self == .noLease || self == .lockStalled }
-
-    private func applies(to node: Node, at now: Instant) -> Bool {
-        func isOverdue(_ start: Instant?) -> Bool {
-            start.map { now - $0 > node.configuration.lock.leaseLength } ?? false
-        }
-        let (watch, stealer) = (node.warnings.troubles, node.scheduler.stealer)
-        let wantsWork = node.configuration.takesTasks && node.lifecycle.takesWork
-        switch self {
-        case .noLease: return watch.isLeaseOverdue(at: now) && node.lacksUsableLease(at: now)
-        case .lockStalled:
-            return isOverdue(node.lock.unansweredSince) && node.lock.holdsLease(at: now)
-        case .diskFailing:
-            return stealer.pressure?.isDiskFull == true || node.table.writes.refused != nil
-        case .diskHanging: return isOverdue(node.pending.tickets.awaited?.since)
-        case .runtimeFailing, .runtimeUnproven: return wantsWork && watch.runtime(at: now) == self
-        case .containersStuck:
-            return wantsWork && node.supervisor.stuckCount > 0
-                && !stealer.hasRoom(for: .defaultRequest)
-        case .memoryLow:
-            let needed = min(
-                Resources.defaultRequest.memoryBytes, node.configuration.capacity.memoryBytes)
-            return wantsWork && node.supervisor.isEmpty
-                && stealer.pressure.map { $0.memoryAvailableBytes < needed } ?? false
-        case .blobStoreFull:
-            // Below its budget the store makes room by itself.
-            return node.trees.stored.budgetBytes.map { node.trees.stored.usedBytes > $0 } ?? false
-        case .voteLost: return node.lock.isForsworn
-        case .leaving: return node.lifecycle.isDeparting
-        case .duplicateKey: return watch.hasSeenDuplicate(at: now)
-        }
-    }
 }
 
 /// How troubles are shown.

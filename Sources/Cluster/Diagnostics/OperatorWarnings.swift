@@ -20,8 +20,6 @@ struct OperatorWarnings: Sendable {
     /// Failed writes since the last warning, and the earliest time for the next one.
     private var diskFailures = 0
     private var nextDiskWarning: Instant?
-    /// What peers are told about this node's own troubles.
-    var troubles = TroubleWatch()
 
     init(node: NodeID, configuration: NodeConfiguration, isCopy: Bool) {
         self.node = node

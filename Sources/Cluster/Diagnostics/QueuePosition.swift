@@ -22,7 +22,7 @@ struct QueuePosition {
 
     /// `nil` when the task is not waiting for its turn.
     init?(
-        of record: TaskRecord, _ table: TableReplica, _ arrays: TaskArrays, _ gate: StartGate,
+        of record: TaskRecord, _ table: TaskTable, _ arrays: TaskArrays, _ gate: StartGate,
         _ holders: HolderIndex, _ membership: Membership
     ) {
         /// An array counts as its queued members, and its chunks' rows as nothing.

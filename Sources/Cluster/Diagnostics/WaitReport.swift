@@ -7,32 +7,23 @@ package import Model
 /// The *standing* waits follow from a task's own record and the lock, and are cheap enough for lists.
 /// The others need a look at every member.
 package struct WaitReport {
-    private let node: Node
+    let configuration: NodeConfiguration
+    let membership: Membership
+    let lock: LockNode
+    let table: TaskTable
+    let images: ImageReplica
+    let scheduler: Scheduler
+    let arrays: TaskArrays
+    let schedules: Schedules
+    let gate: StartGate
+    let clock: NodeClock
+    let takesWork: Bool
+    let ownTroubles: [NodeTrouble]
+    let stuckCount: Int
     /// `nil` where no time left is wanted.
-    private let now: Instant?
+    let now: Instant?
     /// Why the lock grants nothing to anybody.
-    private let outage: WaitReason?
-
-    /// Looks at a node as it is at this moment.
-    package init(_ node: Node, at now: Instant) { self.init(node, time: now) }
-
-    /// The same without any time left, for lists.
-    init(untimed node: Node) { self.init(node, time: nil) }
-
-    private init(_ node: Node, time: Instant?) {
-        self.node = node
-        now = time
-        if let loss = QuorumLoss(diagnosing: node.lock, node.membership) {
-            outage = loss.wait
-        } else if node.lock.isRecovering {
-            outage = WaitReason(
-                .recovery,
-                "the lock was recovered, and grants no task until the leases of the lost quorum "
-                    + "have expired", timeLeft: time.flatMap(node.lock.recoveryLeft))
-        } else {
-            outage = nil
-        }
-    }
+    let outage: WaitReason?
 
     // MARK: The cluster
 
@@ -41,11 +32,11 @@ package struct WaitReport {
 
     /// How long the lease of an unreachable holder of tasks still lasts; `nil` if unknown or over.
     package func leaseLeft(of holder: NodeID) -> Duration? {
-        now.flatMap { node.lock.leaseLeft(of: holder, at: $0) }
+        now.flatMap { lock.leaseLeft(of: holder, at: $0) }
     }
 
     private var missingLease: WaitReason? {
-        guard let now, !node.lock.holdsLease(at: now) else { return nil }
+        guard let now, !lock.holdsLease(at: now) else { return nil }
         return WaitReason(
             .noQuorum, "this node has no lease: the lock's voters do not answer",
             remedy: "if that lasts, check the voters with 'client nodes' and in their logs")
@@ -55,7 +46,7 @@ package struct WaitReport {
 
     /// Why a task waits; `nil` if it is unknown, runs normally, or has a confirmed end.
     package func wait(of id: TaskID) -> WaitReason? {
-        guard let record = node.table.record(id), record.isTask, record.outcome == nil
+        guard let record = table.record(id), record.isTask, record.outcome == nil
         else { return nil }
         if record.state.isTerminal {
             return outage?.prefixed("the task's end is not confirmed; ")
@@ -70,15 +61,14 @@ package struct WaitReport {
         if let wait = WaitReason(allOf: blocked) ?? arrayWait(of: record) { return wait }
         guard placement.arrayObstacle == nil else { return nil }
         return placement.missingFiles ?? delay(of: placement.record)
-            ?? (node.configuration.takesTasks ? missingLease : nil)
+            ?? (configuration.takesTasks ? missingLease : nil)
             ?? doubt(about: record, placement) ?? placement.roomOrTurn
     }
 
     /// For each member, why it has not taken a task; empty when there is no such task.
     func verdicts(on id: TaskID) -> [NodeVerdict] {
-        guard let record = node.table.record(id) else { return [] }
-        let position = QueuePosition(
-            of: record, node.table, node.arrays, node.gate, node.scheduler.holders, node.membership)
+        guard let record = table.record(id) else { return [] }
+        let position = QueuePosition(of: record, table, arrays, gate, scheduler.holders, membership)
         let placement = placement(of: record)
         // Missing files are the cause of their backoff, and each verdict names them.
         let delay = placement.missingFiles == nil ? delay(of: placement.record) : nil
@@ -90,20 +80,20 @@ package struct WaitReport {
 
     /// Why no reachable member is known to be able to run a queued task; `nil` when one is.
     package func obstacleEverywhere(to id: TaskID) -> WaitReason? {
-        guard let record = node.table.record(id), record.state == .queued else { return nil }
+        guard let record = table.record(id), record.state == .queued else { return nil }
         let placement = placement(of: record)
         return placement.clusterWideObstacle ?? doubt(about: record, placement)
     }
 
     /// A task's status, with its standing wait.
     func status(of record: TaskRecord) -> TaskStatus {
-        var status = StatusReport.task(record, node.membership)
+        var status = StatusReport.task(record, membership)
         status.waitsFor = standingWait(of: record)?.reason
         if !record.spec.dependencies.isEmpty {
             status.dependencies = dependencies(of: record).statuses
         }
-        node.arrays.report(record.spec.owningArray ?? record.id)?.complete(&status) { chunk in
-            node.table.chunkRow(chunk).map { StatusReport.task($0, node.membership) }
+        arrays.report(record.spec.owningArray ?? record.id)?.complete(&status) { chunk in
+            table.chunkRow(chunk).map { StatusReport.task($0, membership) }
         }
         return status
     }
@@ -117,10 +107,8 @@ package struct WaitReport {
 
     /// An array waits for the node of its lowest open chunk, or else for its running members.
     private func arrayWait(of record: TaskRecord) -> WaitReason? {
-        guard record.spec.array != nil, let array = node.arrays.report(record.id) else {
-            return nil
-        }
-        if let chunk = array.lowestOpenChunk.flatMap(node.table.chunkRow),
+        guard record.spec.array != nil, let array = arrays.report(record.id) else { return nil }
+        if let chunk = array.lowestOpenChunk.flatMap(table.chunkRow),
             let member = chunk.spec.chunk?.indices.first, let wait = absentHolder(of: chunk)
         {
             return wait.prefixed("member \(member): ")
@@ -131,7 +119,7 @@ package struct WaitReport {
     /// What happens next to a task whose node is unreachable; `nil` for every other task.
     private func absentHolder(of record: TaskRecord) -> WaitReason? {
         guard !record.state.isTerminal, record.state != .queued, let attempt = record.latestAttempt,
-            let holder = node.membership.member(attempt.node), !holder.state.isInReach
+            let holder = membership.member(attempt.node), !holder.state.isInReach
         else { return nil }
         let name = holder.name
         // From a minority, nodes that are working fine look dead.
@@ -140,7 +128,7 @@ package struct WaitReport {
         }
         let cause = "its node \(name) \(MemberState(holder.state).predicate); "
         // A forced quorum can't know whether a task that must run only once is still running.
-        let isInherited = attempt.token.generation < node.lock.generation
+        let isInherited = attempt.token.generation < lock.generation
         let waits = record.spec.onPartition == .wait || record.spec.restart == .never && isInherited
         if waits, holder.state != .evicted {
             return WaitReason(
@@ -149,7 +137,7 @@ package struct WaitReport {
                     + "the task may run twice")
         }
         if let outage { return outage.prefixed(cause) }
-        if !record.isCancelRequested, node.scheduler.isClaimVoid(record) {
+        if !record.isCancelRequested, scheduler.isClaimVoid(record) {
             return WaitReason(.turn, cause + "the task waits for another node")
         }
         let future =
@@ -166,8 +154,9 @@ package struct WaitReport {
 
     /// A task that runs on this node, and will be stopped unless the quorum returns.
     private func cutOffHolder(of record: TaskRecord) -> WaitReason? {
-        guard var wait = outage, wait.kind == .noQuorum, record.latestAttempt?.node == node.id,
-            record.spec.onPartition == .rerun, let now, let session = node.lock.session
+        guard var wait = outage, wait.kind == .noQuorum,
+            record.latestAttempt?.node == membership.id,
+            record.spec.onPartition == .rerun, let now, let session = lock.session
         else { return nil }
         wait.reason += "; without one, the task is stopped when this node's lease expires"
         wait.timeLeft = max(session.leaseUntil - now, .zero)
@@ -176,7 +165,7 @@ package struct WaitReport {
 
     /// An array that has begun shows that some node can run it.
     private func doubt(about record: TaskRecord, _ placement: PlacementReport) -> WaitReason? {
-        node.arrays.state(of: record) == .queued ? placement.doubt : nil
+        arrays.state(of: record) == .queued ? placement.doubt : nil
     }
 
     /// The pause before a queued task's next attempt.
@@ -189,8 +178,8 @@ package struct WaitReport {
             attempt.started == nil
             ? RestartBackoff.delay(afterFailedCreation: attempt.token, of: record)
             : RestartBackoff.delay(before: record)
-        let derived = attempt.ended.map { min($0 + length - node.clock.wall.time(at: now), length) }
-        guard let left = node.lock.delayLeft(of: record.id, at: now) ?? derived, left > .zero
+        let derived = attempt.ended.map { min($0 + length - clock.wall.time(at: now), length) }
+        guard let left = lock.delayLeft(of: record.id, at: now) ?? derived, left > .zero
         else { return nil }
         if attempt.phase == .lost, attempt.started != nil {
             return WaitReason(
@@ -205,22 +194,33 @@ package struct WaitReport {
 
     private func dependencies(of record: TaskRecord) -> DependencyReport {
         DependencyReport(
-            record: record, gate: node.gate, arrays: node.arrays, table: node.table,
-            scheduleObstacle: node.schedules.obstacle(to: record),
-            clockProblem: node.clock.agreement.problem(of: node.configuration.name),
-            wallTime: now.map(node.clock.wall.time))
+            record: record, gate: gate, arrays: arrays, table: table,
+            scheduleObstacle: schedules.obstacle(to: record),
+            clockProblem: clock.agreement.problem(of: configuration.name),
+            wallTime: now.map(clock.wall.time))
     }
 
     private func placement(of record: TaskRecord) -> PlacementReport {
-        let array = node.arrays.report(record.id)
+        let array = arrays.report(record.id)
+        let members = StatusReport.members(
+            membership, lock, scheduler.holders, isActive: takesWork, ownTroubles: ownTroubles)
         return PlacementReport(
-            record: array?.requeuedChunk.flatMap(node.table.chunkRow) ?? record,
-            arrayObstacle: array?.obstacle, membership: node.membership,
-            members: node.nodes(at: now ?? .zero), scheduler: node.scheduler,
-            favored: node.scheduler.stealer.favored.map { node.arrays.owner(of: $0) },
-            images: node.images, isLeaseHeld: missingLease == nil,
-            takesWork: node.lifecycle.takesWork,
-            ownTroubles: NodeTrouble.all(of: node, at: now ?? .zero),
-            stuckCount: node.supervisor.stuckCount)
+            record: array?.requeuedChunk.flatMap(table.chunkRow) ?? record,
+            arrayObstacle: array?.obstacle, membership: membership,
+            members: members, scheduler: scheduler,
+            favored: scheduler.stealer.favored.map { arrays.owner(of: $0) },
+            images: images, isLeaseHeld: missingLease == nil,
+            takesWork: takesWork, ownTroubles: ownTroubles, stuckCount: stuckCount)
+    }
+}
+
+extension LockNode {
+    /// Why a recovered lock grants nothing yet; `nil` when it is not recovering.
+    func recoveryWait(at now: Instant?) -> WaitReason? {
+        guard isRecovering else { return nil }
+        return WaitReason(
+            .recovery,
+            "the lock was recovered, and grants no task until the leases of the lost quorum "
+                + "have expired", timeLeft: now.flatMap(recoveryLeft))
     }
 }

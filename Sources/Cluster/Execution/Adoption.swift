@@ -12,7 +12,7 @@ enum Adoption {
     case ended(Allocation)
 
     init(
-        of container: AdoptedContainer, _ context: ExecutionContext, _ table: TableReplica,
+        of container: AdoptedContainer, _ context: ExecutionContext, _ table: TaskTable,
         mutation: NodeMutation?
     ) {
         let id = container.id

@@ -36,7 +36,7 @@ struct AttemptEndings: Sendable {
     /// The program has exited; with a failure, it never started.
     mutating func begin(
         _ allocation: Allocation, _ exit: ExitStatus, failure: String?,
-        _ context: ExecutionContext, _ table: TableReplica
+        _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
         let (id, spec) = (allocation.id, allocation.spec)
         let row = table.attempt(id)
@@ -111,7 +111,7 @@ struct AttemptEndings: Sendable {
     }
 
     /// No session holds the claim any more; `nil` unless the attempt is storing or copying.
-    mutating func forfeit(_ id: ContainerID, _ table: TableReplica) -> [Action]? {
+    mutating func forfeit(_ id: ContainerID, _ table: TaskTable) -> [Action]? {
         guard steps[id] != nil else { return nil }
         unclaimed.insert(id)
         return markExit(of: id, table)
@@ -123,7 +123,7 @@ struct AttemptEndings: Sendable {
     // MARK: Steps
 
     /// Tells the other nodes that the program has exited, so that none of them runs it again.
-    private func markExit(of id: ContainerID, _ table: TableReplica) -> [Action] {
+    private func markExit(of id: ContainerID, _ table: TaskTable) -> [Action] {
         guard case .storing(_, let exit) = steps[id], let row = table.attempt(id)?.marking(exit)
         else { return [] }
         return [.table(.writeAttempt(id.task, row))]

@@ -7,13 +7,13 @@ struct ContainerReaper: Sendable {
     private var exited: [TaskID: [ContainerID]] = [:]
 
     /// Takes a container whose last row was just given to the table.
-    mutating func add(_ id: ContainerID, _ table: TableReplica) -> [Action] {
+    mutating func add(_ id: ContainerID, _ table: TaskTable) -> [Action] {
         exited[id.task, default: []].append(id)
         return reap(id.task, table)
     }
 
     /// Removes a task's exited containers, unless a write of the task is still outstanding.
-    mutating func reap(_ task: TaskID, _ table: TableReplica) -> [Action] {
+    mutating func reap(_ task: TaskID, _ table: TaskTable) -> [Action] {
         guard let containers = exited[task], !table.isStoring(task) else { return [] }
         exited[task] = nil
         return containers.map { .container($0, .remove) }

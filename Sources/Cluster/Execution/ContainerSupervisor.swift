@@ -38,7 +38,7 @@ struct ContainerSupervisor: Sendable {
 
     /// Carries out a command.
     mutating func handle(
-        _ command: Command, _ context: ExecutionContext, _ table: TableReplica
+        _ command: Command, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
         switch command {
         case .run(let claim): run(claim, context, table)
@@ -56,7 +56,7 @@ struct ContainerSupervisor: Sendable {
     /// Takes in what the runner reports about a container.
     mutating func handle(
         _ event: ContainerEvent, of id: ContainerID, _ context: ExecutionContext,
-        _ table: TableReplica, _ membership: Membership
+        _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
         guard !endings.isStoring(id) else { return [] }
         guard let allocation = live(id) else { return cleanUp(id, after: event) }
@@ -89,7 +89,7 @@ struct ContainerSupervisor: Sendable {
 
     /// Acts on a deadline, if it still matters.
     mutating func expired(
-        _ timer: Timer, _ context: ExecutionContext, _ table: TableReplica, _ membership: Membership
+        _ timer: Timer, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
         switch timer {
         case .graceEnded(let id): live(id) == nil ? [] : [.container(id, .kill)]
@@ -117,7 +117,7 @@ struct ContainerSupervisor: Sendable {
 
     /// Releases the claims whose inputs can't be fetched, and fails tasks that have waited too long.
     mutating func inputsFailed(
-        _ tree: BlobDigest, cause: String, _ context: ExecutionContext, _ table: TableReplica,
+        _ tree: BlobDigest, cause: String, _ context: ExecutionContext, _ table: TaskTable,
         _ membership: Membership
     ) -> [Action] {
         waits.failed(.tree(tree)).flatMap { id -> [Action] in
@@ -136,7 +136,7 @@ struct ContainerSupervisor: Sendable {
     }
 
     /// This node's changes to a task are on disk: its exited containers can go.
-    mutating func taskStored(_ task: TaskID, _ table: TableReplica) -> [Action] {
+    mutating func taskStored(_ task: TaskID, _ table: TaskTable) -> [Action] {
         reaper.reap(task, table)
     }
 
@@ -200,7 +200,7 @@ struct ContainerSupervisor: Sendable {
     // MARK: Starting
 
     private mutating func run(
-        _ claim: Claim, _ context: ExecutionContext, _ table: TableReplica
+        _ claim: Claim, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
         var allocation = Allocation(
             claim: claim, claimed: context.wallTime, pressureReports: context.pressureReports,
@@ -242,7 +242,7 @@ struct ContainerSupervisor: Sendable {
     /// A restarted daemon takes a container without a row for an orphan, and the task would run
     /// twice.
     private mutating func startIfReady(
-        _ task: TaskID, _ context: ExecutionContext, _ table: TableReplica
+        _ task: TaskID, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
         guard let row = table.record(task)?.attempts.last(where: { $0.node == context.node }),
             let allocation = allocations[ContainerID(task: task, token: row.token)],
@@ -263,7 +263,7 @@ struct ContainerSupervisor: Sendable {
     }
 
     private mutating func started(
-        _ starting: Allocation, _ context: ExecutionContext, _ table: TableReplica
+        _ starting: Allocation, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
         let id = starting.id
         var allocation = starting
@@ -293,8 +293,7 @@ struct ContainerSupervisor: Sendable {
 
     /// Decides that a container must end; the first cause stands, except against a lost lease.
     private mutating func end(
-        _ id: ContainerID, because cause: EndCause, _ context: ExecutionContext,
-        _ table: TableReplica
+        _ id: ContainerID, because cause: EndCause, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
         guard var allocation = live(id), allocation.endCause == nil || cause == .forfeited
         else { return [] }
@@ -305,7 +304,7 @@ struct ContainerSupervisor: Sendable {
     }
 
     private mutating func stopIfDecided(
-        _ allocation: Allocation, _ context: ExecutionContext, _ table: TableReplica
+        _ allocation: Allocation, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
         guard let cause = allocation.endCause else { return [] }
         let id = allocation.id
@@ -331,7 +330,7 @@ struct ContainerSupervisor: Sendable {
 
     private mutating func abortCreation(
         _ allocation: Allocation, because cause: EndCause, _ context: ExecutionContext,
-        _ table: TableReplica
+        _ table: TaskTable
     ) -> [Action] {
         if waits.remove(allocation.id) {
             let reason = AttemptReason.endedBeforeCreation
@@ -348,7 +347,7 @@ struct ContainerSupervisor: Sendable {
     }
 
     private mutating func forfeit(
-        _ id: ContainerID, _ context: ExecutionContext, _ table: TableReplica
+        _ id: ContainerID, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
         guard allocations[id]?.phase == .ended else {
             return end(id, because: .forfeited, context, table)
@@ -364,8 +363,7 @@ struct ContainerSupervisor: Sendable {
     /// Nothing has run, and a container that appears late is killed. It keeps its resources until
     /// then, so a node that can't create any container fills up and stops claiming.
     private mutating func creationOverdue(
-        _ id: ContainerID, _ context: ExecutionContext, _ table: TableReplica,
-        _ membership: Membership
+        _ id: ContainerID, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
         guard let allocation = allocations[id], allocation.phase == .creating,
             allocation.isCreateRequested
@@ -395,7 +393,7 @@ struct ContainerSupervisor: Sendable {
     /// The program has exited; with a failure, it never started.
     private mutating func exited(
         _ allocation: Allocation, _ exit: ExitStatus, failure: String?, _ context: ExecutionContext,
-        _ table: TableReplica
+        _ table: TaskTable
     ) -> [Action] {
         var allocation = allocation
         let released = [markEnded(allocation)] + StageTimes.ended(allocation, context, table)
@@ -409,7 +407,7 @@ struct ContainerSupervisor: Sendable {
 
     private mutating func vanished(
         _ allocation: Allocation, _ reason: String, pausesNode: Bool, _ context: ExecutionContext,
-        _ table: TableReplica, _ membership: Membership
+        _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
         let id = allocation.id
         let report = AttemptReport(allocation, context)
@@ -459,7 +457,7 @@ struct ContainerSupervisor: Sendable {
     mutating func beginAdoption() -> [AdoptedContainer] { inherited.beginAdoption() }
 
     /// Takes over the ended attempts whose outputs an earlier daemon may not have copied.
-    mutating func resumeCopies(_ context: ExecutionContext, _ table: TableReplica) -> [Action] {
+    mutating func resumeCopies(_ context: ExecutionContext, _ table: TaskTable) -> [Action] {
         table.openTasks.flatMap { task -> [Action] in
             guard let record = table.record(task),
                 let allocation = Allocation(withOutputsIn: record, context), !holds(allocation.id)
@@ -474,7 +472,7 @@ struct ContainerSupervisor: Sendable {
 
     /// Takes over a container of an earlier daemon, or disposes of it.
     mutating func adopt(
-        _ container: AdoptedContainer, _ context: ExecutionContext, _ table: TableReplica,
+        _ container: AdoptedContainer, _ context: ExecutionContext, _ table: TaskTable,
         _ membership: Membership
     ) -> [Action] {
         switch Adoption(of: container, context, table, mutation: mutation) {

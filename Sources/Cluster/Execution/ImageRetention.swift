@@ -8,7 +8,7 @@ enum ImageRetention {
     /// runs it and whatever the name means by then.
     static func needed(
         of stored: [ImageDigest], _ images: ImageReplica, _ supervisor: ContainerSupervisor,
-        _ table: TableReplica
+        _ table: TaskTable
     ) -> Set<ImageDigest> {
         let kept = Set(
             stored.filter { digest in

@@ -36,7 +36,7 @@ struct LeaseKeeper: Sendable {
     /// this node has reported, even before a restart: the lock may not have heard of the end, and
     /// would let others run the task again, or call it lost.
     mutating func openSessionIfSafe(
-        _ supervisor: ContainerSupervisor, _ table: TableReplica
+        _ supervisor: ContainerSupervisor, _ table: TaskTable
     ) -> [Action] {
         guard needsSession, !supervisor.hasUnleasedContainers else { return [] }
         needsSession = false

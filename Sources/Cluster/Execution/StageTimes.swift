@@ -17,7 +17,7 @@ enum StageTimes {
     /// The wait that this claim ends; nothing for a task that was claimed before.
     ///
     /// A task does not wait for a node before its start time, or before its parents have ended.
-    static func queued(_ allocation: Allocation, _ table: TableReplica) -> [Action] {
+    static func queued(_ allocation: Allocation, _ table: TaskTable) -> [Action] {
         let task = allocation.id.task
         guard table.record(task)?.latestAttempt == nil,
             let record = table.record(allocation.spec.owningArray ?? task)
@@ -36,7 +36,7 @@ enum StageTimes {
 
     /// The program has ended; nothing if it never started, or an earlier daemon saw its end.
     static func ended(
-        _ allocation: Allocation, _ context: ExecutionContext, _ table: TableReplica
+        _ allocation: Allocation, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
         let row = table.attempt(allocation.id)
         guard let started = allocation.started, row?.exit == nil,

@@ -19,21 +19,21 @@ struct LogRead: Sendable {
     }
 
     /// The task's record, or what is left of it.
-    private func record(_ table: TableReplica) -> TaskRecord? {
+    private func record(_ table: TaskTable) -> TaskRecord? {
         chunk.flatMap { table.chunk($0) } ?? table.record(container.task)
     }
 
-    private func row(_ table: TableReplica) -> AttemptRow? {
+    private func row(_ table: TaskTable) -> AttemptRow? {
         record(table)?.attempts.last { $0.token == container.token }
     }
 
     /// The file tree with the whole log, once the attempt has ended and stored one.
-    func storedLog(_ table: TableReplica) -> BlobDigest? {
+    func storedLog(_ table: TaskTable) -> BlobDigest? {
         record(table)?.outputs(of: container.token).log?.digest
     }
 
     /// The reply when the original was read; the chunk is `nil` when there is no such log.
-    func reply(original chunk: LogChunk?, _ table: TableReplica) -> NodeReply {
+    func reply(original chunk: LogChunk?, _ table: TaskTable) -> NodeReply {
         if let chunk { return .log(chunk, attempt: container.token) }
         if record(table)?.isLogEmpty(of: container.token) == true {
             let empty = LogChunk(entries: [], next: start.fallback, isEnd: true)
@@ -51,7 +51,7 @@ struct LogRead: Sendable {
     ///
     /// `best` is the longest copy that was found. A holder that is only slow still has the whole log. While it is reachable, no output is
     /// skipped for a copy with a gap, and the end of a copy is not taken for the end of the log.
-    func reply(copy best: LogChunk?, _ table: TableReplica, _ membership: Membership) -> NodeReply {
+    func reply(copy best: LogChunk?, _ table: TaskTable, _ membership: Membership) -> NodeReply {
         if isOriginalGone, best == nil { return reply(original: nil, table) }
         let isWhole = best.map { !$0.hasGap(after: start) && ($0.isEnd || !$0.entries.isEmpty) }
         let isLastResort = isOriginalGone || !membership.isReachable(holder)
@@ -97,7 +97,7 @@ extension LogRead {
     }
 }
 
-extension TableReplica {
+extension TaskTable {
     /// The row of the attempt that a container belongs to.
     func attempt(_ container: ContainerID) -> AttemptRow? {
         record(container.task)?.attempts.last { $0.token == container.token }

@@ -49,7 +49,7 @@ struct LogService: Sendable {
     private var copierReads: [LogReadID: ContainerID] = [:]
     private var unstored = UnstoredLogs()
 
-    init(node: NodeID, copyCount: Int, _ table: TableReplica, at now: Instant) {
+    init(node: NodeID, copyCount: Int, _ table: TaskTable, at now: Instant) {
         self.node = node
         self.copyCount = copyCount
         copier = LogCopier(at: now)
@@ -64,7 +64,7 @@ struct LogService: Sendable {
     /// Reads the log of one attempt for a client; of the newest, when none is named.
     mutating func read(
         _ subject: LogSubject, attempt: FencingToken?, from start: LogStart, waitAtMost: Duration,
-        for request: RequestID, _ table: TableReplica, _ membership: Membership,
+        for request: RequestID, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
     ) throws(Refusal) -> [Action] {
         let (record, hasEnded) = try subject.record(in: table)
@@ -99,7 +99,7 @@ struct LogService: Sendable {
 
     /// Takes in a peer's message about logs; other messages are ignored.
     mutating func received(
-        _ message: PeerMessage, from peer: NodeID, _ table: TableReplica, _ membership: Membership,
+        _ message: PeerMessage, from peer: NodeID, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         switch message {
@@ -133,7 +133,7 @@ struct LogService: Sendable {
 
     /// A local log or copy was read; the chunk is `nil` when there is none.
     mutating func readLocally(
-        _ id: LogReadID, _ chunk: LogChunk?, _ table: TableReplica, _ membership: Membership,
+        _ id: LogReadID, _ chunk: LogChunk?, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         if let container = copierReads.removeValue(forKey: id) {
@@ -157,7 +157,7 @@ struct LogService: Sendable {
 
     /// Acts on a deadline, if it still matters.
     mutating func expired(
-        _ timer: Timer, _ table: TableReplica, _ membership: Membership,
+        _ timer: Timer, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         switch timer {
@@ -186,7 +186,7 @@ struct LogService: Sendable {
 
     /// Falls back on the copies of a log's tail, since the stored log can't be fetched.
     mutating func treeUnavailable(
-        _ tree: BlobDigest, _ table: TableReplica, _ membership: Membership,
+        _ tree: BlobDigest, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         (awaitingTree.removeValue(forKey: tree) ?? []).flatMap {
@@ -213,7 +213,7 @@ struct LogService: Sendable {
 
     /// Deletes the logs of a collected task, and any copies that this node keeps of them.
     mutating func collected(
-        _ task: TaskID, attempts: [FencingToken], _ table: TableReplica
+        _ task: TaskID, attempts: [FencingToken], _ table: TaskTable
     ) -> [Action] {
         unstored.collected(task, attempts: attempts, table).flatMap { container -> [Action] in
             copier.remove(container)
@@ -224,7 +224,7 @@ struct LogService: Sendable {
     // MARK: Reading
 
     private mutating func originalRead(
-        _ read: LogRead, _ chunk: LogChunk?, _ table: TableReplica, _ membership: Membership,
+        _ read: LogRead, _ chunk: LogChunk?, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         guard chunk == nil, read.storedLog(table) != nil else {
@@ -236,7 +236,7 @@ struct LogService: Sendable {
     }
 
     private mutating func readStored(
-        _ read: LogRead, _ table: TableReplica, _ membership: Membership,
+        _ read: LogRead, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         guard let tree = read.storedLog(table) else {
@@ -251,7 +251,7 @@ struct LogService: Sendable {
     }
 
     private mutating func abandonWait(
-        _ id: LogReadID, _ read: LogRead, _ table: TableReplica
+        _ id: LogReadID, _ read: LogRead, _ table: TaskTable
     ) -> [Action] {
         if let tree = read.storedLog(table) { awaitingTree[tree]?.removeAll { $0 == id } }
         let text =
@@ -260,7 +260,7 @@ struct LogService: Sendable {
     }
 
     private mutating func readCopies(
-        _ read: LogRead, _ table: TableReplica, _ membership: Membership,
+        _ read: LogRead, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         let asked = ranked(for: read.container.task, except: read.holder, membership)
@@ -279,7 +279,7 @@ struct LogService: Sendable {
     }
 
     private mutating func answered(
-        _ id: LogReadID, _ chunk: LogChunk?, by member: NodeID, _ table: TableReplica,
+        _ id: LogReadID, _ chunk: LogChunk?, by member: NodeID, _ table: TaskTable,
         _ membership: Membership, _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         switch queries.clientQuery(id) {

@@ -7,7 +7,7 @@ enum LogSubject {
     case chunk(ChunkID)
 
     /// Its record, made up if it has no row, and whether no further attempt will follow.
-    func record(in table: TableReplica) throws(Refusal) -> (TaskRecord, hasEnded: Bool) {
+    func record(in table: TaskTable) throws(Refusal) -> (TaskRecord, hasEnded: Bool) {
         switch self {
         case .task(let task):
             guard let record = table.record(task) else { throw .noSuchTask(task) }

@@ -21,7 +21,7 @@ struct UnstoredLogs: Sendable {
 
     /// A record was collected; returns the logs that are no longer needed.
     mutating func collected(
-        _ task: TaskID, attempts: [FencingToken], _ table: TableReplica
+        _ task: TaskID, attempts: [FencingToken], _ table: TaskTable
     ) -> [ContainerID] {
         var logs = attempts.map { ContainerID(task: task, token: $0) }
         if let (array, token) = rows.removeValue(forKey: task), table.record(array) != nil {

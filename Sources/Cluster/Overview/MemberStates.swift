@@ -2,20 +2,9 @@ package import Model
 
 /// The states of an array's members at one moment, to be counted away from the node's thread.
 package struct MemberStates: Sendable {
-    private let progress: ArrayProgress
+    let progress: ArrayProgress
     /// The state of the members whose chunks have not begun.
-    private let rest: TaskState
-
-    init(_ progress: ArrayProgress, rest: TaskState) {
-        self.progress = progress
-        self.rest = rest
-    }
-
-    /// Reads an array; `nil` when the node has no such array.
-    package init?(of array: TaskID, on node: Node) {
-        guard let states = node.arrays.report(array)?.memberStates else { return nil }
-        self = states
-    }
+    let rest: TaskState
 
     /// The members' indices, by position.
     package var indices: MemberIndices { progress.spec.indices }

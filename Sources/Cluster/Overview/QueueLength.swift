@@ -10,14 +10,4 @@ package struct QueueLength: Hashable, Sendable {
         self.queued = queued
         self.running = running
     }
-
-    /// Reads a node's counters; no task is visited.
-    package init(of node: Node) {
-        // The table counts each open array as one queued task.
-        let (tasks, members) = (node.table.stateCounts, node.arrayMemberCounts)
-        func count(_ state: TaskState) -> Int { (tasks[state] ?? 0) + (members[state] ?? 0) }
-        self.init(
-            queued: max(count(.queued) - node.arrays.openIDs.count, 0),
-            running: count(.claimed) + count(.running))
-    }
 }

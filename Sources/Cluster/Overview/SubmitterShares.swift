@@ -1,4 +1,3 @@
-import Gossip
 package import Model
 
 /// What each submitter has in the queue and holds of the cluster, at one moment.
@@ -13,17 +12,9 @@ package struct SubmitterShares: Sendable {
 
     /// What all nodes together give to tasks, as the scheduler counts it.
     package let capacity: Resources
-    private let table: TableSnapshot
-    private var queuedMembers: [TaskID: Int] = [:]
-
-    /// Takes what `bySubmitter` needs from a node; no single task is visited.
-    package init(of node: Node) {
-        capacity = node.scheduler.holders.capacity(of: node.membership)
-        table = TableSnapshot(of: node)
-        for id in node.arrays.openIDs {
-            queuedMembers[id] = node.arrays.report(id)?.status.counts[.queued]
-        }
-    }
+    let table: TableSnapshot
+    /// How many members of each open array wait.
+    let queuedMembers: [TaskID: Int]
 
     /// Scans the table; the key `nil` has the tasks that an older version took in.
     package func bySubmitter() -> [String?: Share] {

@@ -6,17 +6,10 @@ import Model
 /// Taking it copies no record. The table is copy-on-write, so the node copies only the parts that it
 /// changes while the snapshot lives.
 package struct TableSnapshot: Sendable {
-    private let tasks: TableReplica.Tasks
-    private let runningArrays: Set<TaskID>
+    let tasks: TaskTable.Tasks
+    let runningArrays: Set<TaskID>
     /// The members' names.
     let names: [NodeID: String]
-
-    /// Takes a snapshot.
-    package init(of node: Node) {
-        tasks = node.table.tasks
-        runningArrays = node.arrays.runningIDs
-        names = Dictionary(node.memberNames) { first, _ in first }
-    }
 
     subscript(id: TaskID) -> TaskRecord? { tasks[id] }
 

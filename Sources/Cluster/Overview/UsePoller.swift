@@ -1,4 +1,4 @@
-package import Model
+import Model
 
 /// Knows what the tasks of each node use, and asks peers only while a client does.
 ///
@@ -87,15 +87,8 @@ struct UsePoller: Sendable {
         return round
     }
 
-    fileprivate func ownUse(_ supervisor: ContainerSupervisor, at now: Instant) -> Resources? {
+    func ownUse(_ supervisor: ContainerSupervisor, at now: Instant) -> Resources? {
         guard !supervisor.claims(where: { $0.phase == .running }).isEmpty else { return .zero }
         return measurement.flatMap { now - $0.time <= UsePoller.measurementAgeMax ? $0.use : nil }
-    }
-}
-
-extension Resources {
-    /// What a node's own tasks use; zero while they have not been measured.
-    package init(usedOn node: Node, at now: Instant) {
-        self = node.queries.use.ownUse(node.supervisor, at: now) ?? .zero
     }
 }

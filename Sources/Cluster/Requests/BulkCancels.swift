@@ -16,7 +16,7 @@ struct BulkCancels: Sendable {
     mutating func start(
         _ filter: TaskFilter, of submitter: String?, for request: RequestID, number: UInt64,
         peers: [NodeID],
-        hasOlderPeers: Bool, _ holds: CancelHolds, _ table: TableReplica, at now: Instant
+        hasOlderPeers: Bool, _ holds: CancelHolds, _ table: TaskTable, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard CancelSelection.isWithinBounds(filter) else {
             throw Refusal(
@@ -38,14 +38,14 @@ struct BulkCancels: Sendable {
 
     /// A peer holds the tasks back.
     mutating func held(
-        _ number: UInt64, by peer: NodeID, _ table: TableReplica, at now: Instant
+        _ number: UInt64, by peer: NodeID, _ table: TaskTable, at now: Instant
     ) -> [Action] {
         cancels[number]?.held(by: peer, at: now)
         return advance(number, table, at: now)
     }
 
     /// Takes a cancel's next step, if that is due.
-    mutating func advance(_ number: UInt64, _ table: TableReplica, at now: Instant) -> [Action] {
+    mutating func advance(_ number: UInt64, _ table: TaskTable, at now: Instant) -> [Action] {
         let actions = cancels[number]?.advance(table, at: now) ?? []
         if cancels[number]?.isDone == true { cancels[number] = nil }
         return actions
@@ -112,7 +112,7 @@ private struct BulkCancel: Sendable {
         if unconfirmed.remove(peer) != nil, unconfirmed.isEmpty, phase == .holding { due = now }
     }
 
-    mutating func advance(_ table: TableReplica, at now: Instant) -> [Action] {
+    mutating func advance(_ table: TaskTable, at now: Instant) -> [Action] {
         guard due <= now else { return [] }
         while let task = unstored.last, !table.isStoring(task) || table.isRefused(task) {
             if table.isRefused(task) { isRefused = true }
@@ -132,7 +132,7 @@ private struct BulkCancel: Sendable {
         return [.gate(.hold(selection))] + peers.map { .send(cancel: .hold(selection), to: $0) }
     }
 
-    private mutating func step(_ table: TableReplica, at now: Instant) -> [Action] {
+    private mutating func step(_ table: TaskTable, at now: Instant) -> [Action] {
         let waited = now - lastProgress
         let isDiskReady = unstored.isEmpty || waited >= BulkCancel.diskWait
         switch phase {
@@ -157,7 +157,7 @@ private struct BulkCancel: Sendable {
     }
 
     private mutating func flagPage(
-        from first: TaskID?, _ table: TableReplica, at now: Instant
+        from first: TaskID?, _ table: TaskTable, at now: Instant
     ) -> [Action] {
         let (found, next) = selection.page(from: first, size: BulkCancel.pageSize, of: table)
         // A reported end stands. It is flagged all the same, like that of a single task.

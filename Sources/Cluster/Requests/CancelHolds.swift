@@ -50,7 +50,7 @@ struct CancelHolds: Sendable {
 
     /// Starts or renews a hold; `nil` when there is no room for it.
     mutating func add(
-        _ selection: CancelSelection, from node: NodeID, _ table: TableReplica, at now: Instant
+        _ selection: CancelSelection, from node: NodeID, _ table: TaskTable, at now: Instant
     ) -> [Action]? {
         let key = Key(node: node, number: selection.number)
         let end = now + CancelHolds.lifetime
@@ -66,7 +66,7 @@ struct CancelHolds: Sendable {
     }
 
     /// Takes a hold's next step; each hold has exactly one timer.
-    mutating func advance(_ key: Key, _ table: TableReplica, at now: Instant) -> [Action] {
+    mutating func advance(_ key: Key, _ table: TaskTable, at now: Instant) -> [Action] {
         guard var hold = holds[key] else { return [] }
         if case .holding = hold.phase, hold.end <= now { hold.phase = .releasing(from: nil) }
         var actions: [Action] = []

@@ -34,7 +34,7 @@ struct CancelSelection: Equatable, Sendable {
 
     /// The selected tasks among some of the table's, and where to go on; `nil` after the last.
     func page(
-        from first: TaskID?, size: Int, of table: TableReplica
+        from first: TaskID?, size: Int, of table: TaskTable
     ) -> (found: [TaskRecord], next: TaskID?) {
         let (records, next) = table.records(from: first, atMost: size)
         return (records.filter(contains), next.flatMap { $0 <= lastTask ? $0 : nil })

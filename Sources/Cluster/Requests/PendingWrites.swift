@@ -32,8 +32,6 @@ struct PendingWrites: Sendable {
     private var unstoredCancels: Set<TaskID> = []
     /// The clients that have paused or resumed each schedule.
     private var pauses: [TaskID: [RequestID]] = [:]
-    /// The cancels by filter.
-    var bulk = BulkCancels()
 
     init(ackWait: Duration) {
         self.ackWait = ackWait
@@ -100,7 +98,7 @@ struct PendingWrites: Sendable {
 
     /// Marks a task as canceled; the client is answered once a disk holds the mark.
     mutating func cancel(
-        _ task: TaskID, for request: RequestID, _ table: TableReplica, hasHandedOver: Bool,
+        _ task: TaskID, for request: RequestID, _ table: TaskTable, hasHandedOver: Bool,
         hasPeers: Bool, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard let record = table.record(task) else { throw .noSuchTask(task) }
@@ -128,7 +126,7 @@ struct PendingWrites: Sendable {
 
     /// Pauses or resumes a schedule; the client is answered once the local disk holds that.
     mutating func setPause(
-        _ register: PauseRegister, of schedule: TaskID, _ request: RequestID, _ table: TableReplica
+        _ register: PauseRegister, of schedule: TaskID, _ request: RequestID, _ table: TaskTable
     ) throws(Refusal) -> [Action] {
         let isNew = register != table.record(schedule)?.pause
         guard isNew || table.isStoring(schedule) else { return [.reply(request, .accepted)] }
@@ -142,7 +140,7 @@ struct PendingWrites: Sendable {
     // MARK: What the table reports
 
     /// This many disks hold the task.
-    mutating func stored(_ task: TaskID, copies: Int, _ table: TableReplica) -> [Action] {
+    mutating func stored(_ task: TaskID, copies: Int, _ table: TaskTable) -> [Action] {
         var actions = unstoredCancels.contains(task) ? answerCancels(of: task, table) : []
         guard let pending = submissions[task] else { return actions }
         var waiting: [PendingSubmission] = []
@@ -159,7 +157,7 @@ struct PendingWrites: Sendable {
     }
 
     /// The local disk holds this node's changes to the task.
-    mutating func storedLocally(_ task: TaskID, _ table: TableReplica) -> [Action] {
+    mutating func storedLocally(_ task: TaskID, _ table: TaskTable) -> [Action] {
         let cancels = answerCancels(of: task, table)
         // An earlier write of the schedule may have finished first.
         guard pauses[task] != nil, !table.isStoring(task) else { return cancels }
@@ -185,7 +183,7 @@ struct PendingWrites: Sendable {
     }
 
     /// The task has ended and every member knew it, so every waiting client has what it asked for.
-    mutating func collected(_ task: TaskID, _ table: TableReplica) -> [Action] {
+    mutating func collected(_ task: TaskID, _ table: TaskTable) -> [Action] {
         let replies: [Action] = (submissions.removeValue(forKey: task) ?? []).map {
             $0.reply(task, copies: max(1, $0.copies))
         }
@@ -221,7 +219,7 @@ struct PendingWrites: Sendable {
         return cancels.removeValue(forKey: task) ?? []
     }
 
-    private mutating func answerCancels(of task: TaskID, _ table: TableReplica) -> [Action] {
+    private mutating func answerCancels(of task: TaskID, _ table: TaskTable) -> [Action] {
         takeCancels(of: task).map { .reply($0, cancelReply(task, table)) }
     }
 
@@ -238,7 +236,7 @@ struct PendingWrites: Sendable {
     ///
     /// A reported end stands even before the lock confirms it. The cancel is stored all the same: a
     /// node that has not heard of the end may claim the task, and must not run it.
-    private func cancelReply(_ task: TaskID, _ table: TableReplica) -> NodeReply {
+    private func cancelReply(_ task: TaskID, _ table: TaskTable) -> NodeReply {
         guard let state = table.record(task)?.state, state.isTerminal, state != .canceled else {
             return .accepted
         }

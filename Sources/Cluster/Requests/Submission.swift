@@ -16,7 +16,7 @@ struct Submission: Sendable {
 
     /// Validates a spec, which may repeat that of the table's task with the same ID.
     init(
-        _ requested: TaskSpec, as task: TaskID, ack: AckLevel, _ table: TableReplica,
+        _ requested: TaskSpec, as task: TaskID, ack: AckLevel, _ table: TaskTable,
         _ catalog: ImageCatalog, _ members: [MemberInfo], _ features: FeatureGate
     ) throws(Refusal) {
         let known = table.record(task)?.spec

@@ -53,7 +53,7 @@ struct TaskQueries: Sendable {
 
     /// Measures what a running task uses.
     mutating func stats(
-        of task: TaskID, for request: RequestID, _ table: TableReplica,
+        of task: TaskID, for request: RequestID, _ table: TaskTable,
         _ counter: inout QueryCounter, at now: Instant
     ) throws(Refusal) -> [Action] {
         let (container, holder) = try locate(task, in: [.running], table)
@@ -70,7 +70,7 @@ struct TaskQueries: Sendable {
 
     /// Sends a signal to a task.
     mutating func signal(
-        _ signal: Int32, to task: TaskID, for request: RequestID, _ table: TableReplica,
+        _ signal: Int32, to task: TaskID, for request: RequestID, _ table: TaskTable,
         _ membership: Membership, _ supervisor: ContainerSupervisor, _ counter: inout QueryCounter,
         at now: Instant
     ) throws(Refusal) -> [Action] {
@@ -97,7 +97,7 @@ struct TaskQueries: Sendable {
 
     /// Opens an exec or attach session with a running task.
     mutating func openExec(
-        _ target: ExecSessionTarget, in task: TaskID, for request: RequestID, _ table: TableReplica,
+        _ target: ExecSessionTarget, in task: TaskID, for request: RequestID, _ table: TaskTable,
         _ counter: inout QueryCounter, at now: Instant
     ) throws(Refusal) -> [Action] {
         let (container, holder) = try locate(task, in: [.running], table)
@@ -210,7 +210,7 @@ struct TaskQueries: Sendable {
 
     /// The current attempt of a task, which must be in one of these states.
     private func locate(
-        _ task: TaskID, in states: [TaskState], _ table: TableReplica
+        _ task: TaskID, in states: [TaskState], _ table: TaskTable
     ) throws(Refusal) -> (ContainerID, holder: NodeID) {
         guard let record = table.record(task) else { throw .noSuchTask(task) }
         guard states.contains(record.state), let attempt = record.latestAttempt else {

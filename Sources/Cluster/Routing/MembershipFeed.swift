@@ -18,9 +18,6 @@ struct MembershipFeed: Sendable {
     /// The table's digest that membership piggybacks on its probes.
     private var digest: TableDigest?
 
-    /// Whether the last update had a reachable peer.
-    var hasPeers: Bool { peers?.isEmpty == false }
-
     /// Whether the last update was made from this revision of the members.
     func isCurrent(_ revision: UInt64) -> Bool { self.revision == revision }
 

@@ -15,7 +15,7 @@ extension Node {
     private mutating func perform(_ action: Action, at now: Instant, emit: (NodeEffect) -> Void) {
         switch action {
         case .emit(let effect): emit(effect)
-        case .persist(let rows, let owner): emit(.persist(rows, pending.tickets.issue(for: owner)))
+        case .persist(let rows, let owner): emit(.persist(rows, tickets.issue(for: owner)))
         case .timer(let timer, let due): clock.schedule(timer, due: due)
         case .alarm(let user, let time): clock.agreement.setAlarm(time, for: user, at: now)
         case .gossip(let event): gossip(event, at: now, emit: emit)
@@ -32,7 +32,7 @@ extension Node {
         case .replyHolders(let request, let holders):
             emit(.reply(request, .treeHolders(holders.compactMap(blobPeer))))
         case .scheduler(let event):
-            warnings.troubles.note(event, at: now)
+            troubleWatch.note(event, at: now)
             perform(scheduler.handle(event, at: now), at: now, emit: emit)
         case .wakeScheduler: scheduler.wake()
         case .gate(let command): perform(gate.handle(command, table, at: now), at: now, emit: emit)
@@ -66,31 +66,31 @@ extension Node {
     // MARK: Protocols
 
     mutating func gossip(_ event: GossipEvent, at now: Instant, emit: (NodeEffect) -> Void) {
-        if feed.update(digest: table.digest) { membership.rider = table.digestBytes }
-        membership.handle(event, at: now) { pending.effects.append(.gossip($0)) }
+        if feed.update(digest: table.digest) { membership.rider = replica.digestBytes }
+        membership.handle(event, at: now) { effects.append(.gossip($0)) }
         drainEffects(at: now, emit: emit)
     }
 
     mutating func table(_ event: TableEvent, at now: Instant, emit: (NodeEffect) -> Void) {
-        table.handle(event, at: now) { pending.effects.append(.table($0)) }
+        replica.handle(event, at: now) { effects.append(.table($0)) }
         drainEffects(at: now, emit: emit)
     }
 
     mutating func lock(_ event: LockEvent, at now: Instant, emit: (NodeEffect) -> Void) {
         guard !membership.isProving else { return }
-        lock.handle(event, at: now) { pending.effects.append(.lock($0)) }
+        lock.handle(event, at: now) { effects.append(.lock($0)) }
         drainEffects(at: now, emit: emit)
     }
 
     mutating func images(_ event: ImageEvent, at now: Instant, emit: (NodeEffect) -> Void) {
-        images.handle(event, at: now) { pending.effects.append(.images($0)) }
+        images.handle(event, at: now) { effects.append(.images($0)) }
         drainEffects(at: now, emit: emit)
     }
 
     @inline(never)
     private mutating func drainEffects(at now: Instant, emit: (NodeEffect) -> Void) {
-        guard pending.effects.beginDraining() else { return }
-        while let effect = pending.effects.next() {
+        guard effects.beginDraining() else { return }
+        while let effect = effects.next() {
             switch effect {
             case .gossip(let effect): apply(effect, at: now, emit: emit)
             case .table(let effect): apply(effect, at: now, emit: emit)

@@ -12,7 +12,7 @@ extension Node {
         case .outputsStored(let container, let outputs):
             supervisor(.outputsStored(container, outputs), at: now, emit: emit)
         case .snapshotTaken(let id, let result):
-            perform(trees.snapshots.finish(id, result), at: now, emit: emit)
+            perform(snapshots.finish(id, result), at: now, emit: emit)
         case .inventory, .stored, .lost, .progress, .fetched, .usage:
             perform(trees.handle(event, at: now), at: now, emit: emit)
         }
@@ -26,7 +26,7 @@ extension Node {
         case .query, .holdings, .keep, .kept:
             return trees.received(message, from: peer, isLeaving: lifecycle.isDeparting, at: now)
         case .snapshotQuery, .snapshotAnswer:
-            return trees.snapshots.received(message, from: peer, table, &queryCounter, at: now)
+            return snapshots.received(message, from: peer, table, &queryCounter, at: now)
         case .forgotten(let node, let incarnation):
             return features.learnForgotten(node, incarnation: incarnation)
         }

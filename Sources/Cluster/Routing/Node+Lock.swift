@@ -10,7 +10,7 @@ extension Node {
         case .send(let bytes, let peer, let channel):
             send(PeerMessage.wrap(lock: bytes), to: peer, via: channel, at: now, emit: emit)
         case .persist(let rows, let ticket):
-            emit(.persist(rows, pending.tickets.issue(for: .lock(ticket))))
+            emit(.persist(rows, tickets.issue(for: .lock(ticket))))
 
         // Claims
         case .granted(let task, let token, let session, let count):

@@ -9,13 +9,13 @@ extension Node {
         case .send(let bytes, let address, let receiver, let channel):
             emit(.send(bytes, to: address, of: receiver, via: channel))
         case .persist(let rows):
-            emit(.persist(rows + lock.takeMachineMark(), pending.tickets.issue(for: nil)))
+            emit(.persist(rows + lock.takeMachineMark(), tickets.issue(for: nil)))
         case .deliver(let payload, let sender, let channel):
             perform(warnings.heard(from: sender, membership), at: now, emit: emit)
             deliver(payload, from: sender, via: channel, at: now, emit: emit)
         case .riderCame(let digest, let peer, let isAnswer):
             perform(warnings.heard(from: peer, membership), at: now, emit: emit)
-            if trees.stored.count > 0, digest == table.digestBytes { trees.tableAgreed() }
+            if trees.stored.count > 0, digest == replica.digestBytes { trees.tableAgreed() }
             table(.compared(digest, with: peer, isAnswer: isAnswer), at: now, emit: emit)
         case .memberChanged(let member, _):
             memberChanged(member, at: now, emit: emit)
@@ -38,7 +38,7 @@ extension Node {
         case .left: perform(lifecycle.left(), at: now, emit: emit)
         case .shutOut: perform(lifecycle.evicted(membership), at: now, emit: emit)
         case .cloneRefused(let address):
-            warnings.troubles.duplicateRefused(at: now)
+            troubleWatch.duplicateRefused(at: now)
             emit(.observe(.duplicateRejected(at: address)))
         case .olderJoinerRefused(let name, let release):
             emit(.observe(.olderJoinerRefused(name, release: release)))

@@ -31,7 +31,7 @@ extension Node {
     package func nodes(at now: Instant) -> [NodeStatus] {
         StatusReport.members(
             membership, lock, scheduler.holders, isActive: lifecycle.takesWork,
-            ownTroubles: NodeTrouble.all(of: self, at: now))
+            ownTroubles: troubles(at: now))
     }
 
     /// Who is at the other end of a stream, by the ID of the key that it has proven.
@@ -48,7 +48,7 @@ extension Node {
     /// What is known about a task; `nil` when there is no such task here.
     package func task(_ id: TaskID) -> TaskStatus? {
         guard let record = table.record(id), record.isTask else { return nil }
-        return WaitReport(untimed: self).status(of: record)
+        return waits(at: nil).status(of: record)
     }
 
     /// What was asked for; far cheaper than `task`.
@@ -62,7 +62,7 @@ extension Node {
     ) -> (found: [TaskStatus], next: TaskID?) {
         let (records, next) = table.records(from: first, atMost: Node.listedMax)
         let found = records.filter { states.contains(arrays.state(of: $0)) }
-        return (found.map(WaitReport(untimed: self).status), next)
+        return (found.map(waits(at: nil).status), next)
     }
 
     /// How many tasks are known, by their state.
@@ -89,14 +89,14 @@ extension Node {
 
     /// For each member, why it has not taken a task; empty when there is no such task.
     package func why(_ id: TaskID, at now: Instant) -> [NodeVerdict] {
-        WaitReport(self, at: now).verdicts(on: id)
+        waits(at: now).verdicts(on: id)
     }
 
     // MARK: Arrays
 
     /// A chunk, by its row or by what the array keeps of it; `nil` when there is no such chunk.
     package func chunk(_ id: ChunkID) -> TaskStatus? {
-        table.chunk(id).map(WaitReport(untimed: self).status)
+        table.chunk(id).map(waits(at: nil).status)
     }
 
     /// The chunk that a row belongs to; `nil` for any other ID.
@@ -116,6 +116,9 @@ extension Node {
     package func members(of array: TaskID, in states: Set<TaskState>) -> MemberIndices {
         arrays.report(array)?.members(in: states) ?? MemberIndices()
     }
+
+    /// The results of an array's closed chunks, as far as this node has them.
+    package func chunkResults(of array: TaskID) -> ChunkResults { ChunkResults(of: array, table) }
 
     // MARK: Images
 
@@ -205,7 +208,4 @@ extension Node {
         table.record(task)?.unknown.encode(into: &writer)
         return writer.bytes
     }
-
-    /// The queues that grow with the load, each with its bound.
-    package var queues: [NodeQueue] { NodeQueue.all(of: self) }
 }

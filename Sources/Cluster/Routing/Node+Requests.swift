@@ -34,7 +34,7 @@ extension Node {
         case .cancel(let task):
             try writes.cancel(
                 task, for: id, table, hasHandedOver: lifecycle.hasHandedOver,
-                hasPeers: feed.hasPeers, at: now)
+                hasPeers: replica.hasPeers, at: now)
         case .cancelMatching(let filter, let submitter):
             try cancelAll(filter, of: submitter, for: id, at: now)
         case .signal(let task, let signal):
@@ -71,14 +71,14 @@ extension Node {
         case .locateTree(let tree):
             try locate(tree, for: .client(id))
         case .snapshot(let task, let path):
-            try trees.snapshots.take(
+            try snapshots.take(
                 of: task, path: path, for: id, table, membership, &queryCounter, at: now)
         case .drain(let node, let command):
             try admin.drains.start(command, at: node, for: id, membership, &queryCounter, at: now)
         case .shutDown: lifecycle.shutDown(for: id)
         case .leave:
             try lifecycle.leave(
-                for: id, hasSession: !lease.needsSession && lock.mayAcquire, table, membership)
+                for: id, hasSession: !lease.needsSession && lock.mayAcquire, replica, membership)
         case .join, .issueToken, .revokeToken, .evict, .rotateKey, .forget, .recoverLock:
             try admin.start(request, for: id, lifecycle.phase, &membership, lock, table, at: now)
         }
@@ -135,6 +135,26 @@ extension Node {
             spec, as: task, ack: ack, table, images.catalog, membership.members, features)
         if !submission.isRepeat, let refusal = arrays.refusal(of: spec) { throw refusal }
         return submission
+    }
+
+    // MARK: Bulk cancels
+
+    private mutating func cancelAll(
+        _ filter: TaskFilter, of submitter: String?, for request: RequestID, at now: Instant
+    ) throws(Refusal) -> [Action] {
+        if lifecycle.hasHandedOver { throw .leavingNode }
+        let peers = features.peers(with: submitter == nil ? .arrays : .schedules)
+        return try bulkCancels.start(
+            filter, of: submitter, for: request, number: queryCounter.next(), peers: peers,
+            hasOlderPeers: peers.count < feed.peers?.count ?? 0, gate.holds, table, at: now)
+    }
+
+    mutating func received(cancel bytes: [UInt8], from peer: NodeID, at now: Instant) -> [Action] {
+        switch configuration.features >= .arrays ? try? CancelMessage(decoding: bytes) : nil {
+        case .hold(let selection): gate.hold(selection, for: peer, table, at: now)
+        case .held(let number): bulkCancels.held(number, by: peer, table, at: now)
+        case nil: [.drop("malformed payload")]
+        }
     }
 
     // MARK: File trees

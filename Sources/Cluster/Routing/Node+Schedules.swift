@@ -41,7 +41,7 @@ extension Node {
         case .setPause(let task, let register): try writes.setPause(register, of: task, id, table)
         case .cancel(let task):
             try writes.cancel(
-                task, for: id, table, hasHandedOver: false, hasPeers: feed.hasPeers, at: now)
+                task, for: id, table, hasHandedOver: false, hasPeers: replica.hasPeers, at: now)
         case .held(let end): [schedules.alarm, .timer(.schedules(.wake), due: end)]
         }
     }

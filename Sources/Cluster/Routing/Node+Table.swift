@@ -9,7 +9,7 @@ extension Node {
         case .send(let bytes, let peer, let channel):
             send(PeerMessage.wrap(table: bytes), to: peer, via: channel, at: now, emit: emit)
         case .persist(let rows, let ticket):
-            emit(.persist(rows, pending.tickets.issue(for: .table(ticket))))
+            emit(.persist(rows, tickets.issue(for: .table(ticket))))
         case .changed(let task):
             index(task, at: now, emit: emit)
             perform(arrays.changed(task, table, at: now), at: now, emit: emit)
@@ -24,7 +24,7 @@ extension Node {
             perform(writes.storedLocally(task, table), at: now, emit: emit)
             supervisor(.startIfReady(task), at: now, emit: emit)
         case .refusedLocally(let task):
-            let actions = writes.refusedLocally(task, hasPeers: feed.hasPeers, at: now)
+            let actions = writes.refusedLocally(task, hasPeers: replica.hasPeers, at: now)
             perform(actions, at: now, emit: emit)
             supervisor(.startIfReady(task), at: now, emit: emit)
         case .submitFailed(let task, let reason):
@@ -41,7 +41,7 @@ extension Node {
         case .send(let bytes, let peer):
             send(PeerMessage.wrap(image: bytes), to: peer, via: .stream, at: now, emit: emit)
         case .persist(let rows, let ticket):
-            emit(.persist(rows, pending.tickets.issue(for: .images(ticket))))
+            emit(.persist(rows, tickets.issue(for: .images(ticket))))
         case .store(let command): emit(.image(command))
         case .fetch(let image, let peer): fetch(.image(image), from: peer, at: now, emit: emit)
         case .ready(let image):

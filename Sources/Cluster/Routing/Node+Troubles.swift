@@ -2,10 +2,10 @@ import Gossip
 import Lock
 import Model
 
-/// Tells the peers what is wrong with this node.
+/// Finds what is wrong with this node, and tells the peers.
 extension Node {
     /// Whether the node has no lease, or one under which it may not claim: that of an earlier process.
-    func lacksUsableLease(at now: Instant) -> Bool {
+    private func lacksUsableLease(at now: Instant) -> Bool {
         !lock.holdsLease(at: now) || lifecycle.phase == .active && !lease.allowsClaims
     }
 
@@ -18,11 +18,46 @@ extension Node {
         let lacksLease =
             lacksUsableLease(at: now) && !lock.isRecovering
             && QuorumLoss(diagnosing: lock, membership) == nil
-        warnings.troubles.machineReported(
+        troubleWatch.machineReported(
             isDiskFull: scheduler.stealer.pressure?.isDiskFull == true, lacksLease: lacksLease,
             at: now)
-        let troubles = NodeTrouble.all(of: self, at: now)
-        perform(
-            warnings.troubles.announce(troubles, in: own.metadata, at: now), at: now, emit: emit)
+        let actions = troubleWatch.announce(troubles(at: now), in: own.metadata, at: now)
+        perform(actions, at: now, emit: emit)
+    }
+
+    /// What is wrong with this node at the moment.
+    func troubles(at now: Instant) -> [NodeTrouble] {
+        NodeTrouble.allCases.filter { has($0, at: now) }
+    }
+
+    private func has(_ trouble: NodeTrouble, at now: Instant) -> Bool {
+        func isOverdue(_ start: Instant?) -> Bool {
+            start.map { now - $0 > configuration.lock.leaseLength } ?? false
+        }
+        let (watch, stealer) = (troubleWatch, scheduler.stealer)
+        let wantsWork = configuration.takesTasks && lifecycle.takesWork
+        switch trouble {
+        case .noLease: return watch.isLeaseOverdue(at: now) && lacksUsableLease(at: now)
+        case .lockStalled: return isOverdue(lock.unansweredSince) && lock.holdsLease(at: now)
+        case .diskFailing:
+            return stealer.pressure?.isDiskFull == true || table.writes.refused != nil
+        case .diskHanging: return isOverdue(tickets.awaited?.since)
+        case .runtimeFailing, .runtimeUnproven:
+            return wantsWork && watch.runtime(at: now) == trouble
+        case .containersStuck:
+            return wantsWork && supervisor.stuckCount > 0
+                && !stealer.hasRoom(for: .defaultRequest)
+        case .memoryLow:
+            let needed = min(
+                Resources.defaultRequest.memoryBytes, configuration.capacity.memoryBytes)
+            return wantsWork && supervisor.isEmpty
+                && stealer.pressure.map { $0.memoryAvailableBytes < needed } ?? false
+        case .blobStoreFull:
+            // Below its budget the store makes room by itself.
+            return trees.stored.budgetBytes.map { trees.stored.usedBytes > $0 } ?? false
+        case .voteLost: return lock.isForsworn
+        case .leaving: return lifecycle.isDeparting
+        case .duplicateKey: return watch.hasSeenDuplicate(at: now)
+        }
     }
 }

@@ -42,7 +42,7 @@ struct RunCalendar: Equatable, Sendable {
     ///
     /// The runs before it are closed, skipped or collected; with `allow` they may only have started.
     /// A run that has started is never skipped, so no later skip can cover the one returned.
-    func firstUnsettled(from sequence: UInt64, isOverlapAllowed: Bool, _ table: TableReplica)
+    func firstUnsettled(from sequence: UInt64, isOverlapAllowed: Bool, _ table: TaskTable)
         -> UInt64
     {
         var next = sequence

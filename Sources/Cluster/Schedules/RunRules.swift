@@ -38,7 +38,7 @@ struct RunRules {
     let awaitsZone: Bool
     /// The time that most clocks have passed; `nil` while this node's clock disagrees with them.
     let time: WallTime?
-    let table: TableReplica
+    let table: TaskTable
 
     var isRemoved: Bool { schedule.isCancelRequested || schedule.outcome != nil }
 

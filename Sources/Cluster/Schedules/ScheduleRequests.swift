@@ -34,7 +34,7 @@ struct ScheduleRequests: Sendable {
 
     /// Checks a request, and says what to do for it; `mayRepeat` if all members can run repeated hours.
     mutating func plan(
-        _ request: ScheduleRequest, _ id: RequestID, _ table: TableReplica,
+        _ request: ScheduleRequest, _ id: RequestID, _ table: TaskTable,
         _ context: ScheduleContext, mayRepeat: Bool
     ) throws(Refusal) -> Plan {
         let time = released.removeValue(forKey: id)
@@ -94,7 +94,7 @@ struct ScheduleRequests: Sendable {
     }
 }
 
-extension TableReplica {
+extension TaskTable {
     fileprivate func liveSchedule(_ id: TaskID) throws(Refusal) -> TaskRecord {
         guard let record = record(id), record.isSchedule, record.outcome == nil,
             !record.isCancelRequested

@@ -5,7 +5,7 @@ import Model
 extension ScheduleStatus {
     /// Describes a schedule; `rules` and `next` are `nil` if this version can't read its expression.
     init(
-        _ record: TaskRecord, _ rules: RunRules?, next: UInt64?, _ table: TableReplica,
+        _ record: TaskRecord, _ rules: RunRules?, next: UInt64?, _ table: TaskTable,
         _ context: ScheduleContext
     ) {
         self.init(

@@ -39,7 +39,7 @@ struct Schedules: Sendable {
     var requests = ScheduleRequests()
 
     /// Reads the schedules of a restored table.
-    init(_ configuration: NodeConfiguration, _ table: TableReplica, at now: Instant) {
+    init(_ configuration: NodeConfiguration, _ table: TaskTable, at now: Instant) {
         isEnabled = configuration.features >= .schedules
         lastStep = now
         for schedule in table.scheduleRecords {
@@ -51,7 +51,7 @@ struct Schedules: Sendable {
 
     /// Takes in a record that has grown, or was granted: a claim that is released changes no record,
     /// so nothing else would offer the run again.
-    mutating func changed(_ task: TaskID, _ table: TableReplica) {
+    mutating func changed(_ task: TaskID, _ table: TaskTable) {
         guard isEnabled, let record = table.record(task),
             record.content.submission.content.spec.scheduleRole != nil
         else { return }
@@ -89,7 +89,7 @@ struct Schedules: Sendable {
     }
 
     /// Acts on a deadline, if it still matters.
-    mutating func expired(_ timer: Timer, _ table: TableReplica, at now: Instant) -> [Action] {
+    mutating func expired(_ timer: Timer, _ table: TaskTable, at now: Instant) -> [Action] {
         switch timer {
         case .wake: break
         case .step(let id):
@@ -108,7 +108,7 @@ struct Schedules: Sendable {
     /// A skip needs this claim, because only its count shows that no attempt went before. A close
     /// without a claim would also end a run that has started and lost its node.
     func use(
-        ofClaimOn record: TaskRecord?, _ count: AttemptCount, _ table: TableReplica,
+        ofClaimOn record: TaskRecord?, _ count: AttemptCount, _ table: TaskTable,
         _ context: @autoclosure () -> ScheduleContext
     ) -> (isUsable: Bool, outcome: TaskOutcome?) {
         guard let record else { return (true, nil) }
@@ -127,7 +127,7 @@ struct Schedules: Sendable {
     /// The action, with the due time in the environment if it runs one of a schedule's runs.
     ///
     /// A manual run is due when it is asked for.
-    func addingDueTime(to action: Action, _ table: TableReplica) -> Action {
+    func addingDueTime(to action: Action, _ table: TaskTable) -> Action {
         guard case .supervisor(.run(var claim)) = action, let id = claim.spec.owningSchedule,
             let run = table.record(claim.id.task)
         else { return action }
@@ -146,7 +146,7 @@ struct Schedules: Sendable {
     var nextDeadline: Instant? { ready.isEmpty ? nil : lastStep + .milliseconds(1) }
 
     /// Serves the requests that waited for the clock, and some of the queued schedules.
-    mutating func step(_ table: TableReplica, _ context: ScheduleContext) -> [Action] {
+    mutating func step(_ table: TaskTable, _ context: ScheduleContext) -> [Action] {
         lastStep = context.now
         var actions = requests.release(context)
         var isAlarmNew = !actions.isEmpty
@@ -168,7 +168,7 @@ struct Schedules: Sendable {
         .alarm(.schedules, alarms.values.min() ?? (requests.isEmpty ? nil : Self.never))
     }
 
-    private mutating func step(_ id: TaskID, _ table: TableReplica, _ context: ScheduleContext)
+    private mutating func step(_ id: TaskID, _ table: TaskTable, _ context: ScheduleContext)
         -> TrackedSchedule.Step
     {
         guard let rules = rules(of: id, table, context),
@@ -185,7 +185,7 @@ struct Schedules: Sendable {
 
     /// What this node may do with a task; `start` for all but the runs that nobody has begun.
     func verdict(
-        of record: TaskRecord, _ table: TableReplica, _ context: @autoclosure () -> ScheduleContext
+        of record: TaskRecord, _ table: TaskTable, _ context: @autoclosure () -> ScheduleContext
     ) -> RunVerdict {
         guard record.awaitsVerdict, let id = record.spec.owningSchedule else { return .start }
         let context = context()
@@ -202,7 +202,7 @@ struct Schedules: Sendable {
     }
 
     /// What clients see of a schedule; `nil` for any other record.
-    func status(of record: TaskRecord, _ table: TableReplica, _ context: ScheduleContext)
+    func status(of record: TaskRecord, _ table: TaskTable, _ context: ScheduleContext)
         -> ScheduleStatus?
     {
         guard record.isSchedule else { return nil }
@@ -215,7 +215,7 @@ struct Schedules: Sendable {
     ///
     /// The runs that a skip covers never get an entry in the lock, so each skip would leave a gap in
     /// its set of collected births.
-    func skippedBirths(_ table: TableReplica, _ lock: LockNode) -> [BirthDot] {
+    func skippedBirths(_ table: TaskTable, _ lock: LockNode) -> [BirthDot] {
         var births: [BirthDot] = []
         func add(from sequence: UInt64, _ names: RunNames) {
             let first = lock.firstUncollected(from: names.birth(sequence))
@@ -235,9 +235,7 @@ struct Schedules: Sendable {
         return births
     }
 
-    private func rules(of id: TaskID, _ table: TableReplica, _ context: ScheduleContext)
-        -> RunRules?
-    {
+    private func rules(of id: TaskID, _ table: TaskTable, _ context: ScheduleContext) -> RunRules? {
         guard let record = table.record(id), let policy = record.spec.schedule,
             let calendar = tracked[id]?.calendar
         else { return nil }

@@ -45,7 +45,7 @@ extension TaskSpec {
     }
 
     /// Throws if this is a new schedule or manual run that the table has no place for.
-    func checkPlace(as id: TaskID, in table: TableReplica) throws(Refusal) {
+    func checkPlace(as id: TaskID, in table: TaskTable) throws(Refusal) {
         switch scheduleRole {
         case .schedule: try checkNewSchedule(id, table)
         case .manualRun(let schedule):
@@ -65,7 +65,7 @@ extension TaskSpec {
         }
     }
 
-    private func checkNewSchedule(_ id: TaskID, _ table: TableReplica) throws(Refusal) {
+    private func checkNewSchedule(_ id: TaskID, _ table: TaskTable) throws(Refusal) {
         let open = table.scheduleRecords.filter { $0.outcome == nil }
         if let name, open.contains(where: { $0.spec.name == name && !$0.isCancelRequested }) {
             throw Refusal(

@@ -14,7 +14,7 @@ enum ReleasedClaims {
 
     /// The rows that put released tasks of unreachable nodes back into the queue.
     static func markLost(
-        _ holders: HolderIndex, _ table: TableReplica, _ membership: Membership, _ lock: LockNode
+        _ holders: HolderIndex, _ table: TaskTable, _ membership: Membership, _ lock: LockNode
     ) -> [Action] {
         guard lock.isLeader else { return [] }
         let absent = holders.nodes.filter { $0 != membership.id && !membership.isReachable($0) }

@@ -20,7 +20,7 @@ struct RoomTurns {
     private let clock: WallClock
 
     init(
-        _ holders: HolderIndex, stuck: Resources, _ table: TableReplica, _ membership: Membership,
+        _ holders: HolderIndex, stuck: Resources, _ table: TaskTable, _ membership: Membership,
         _ clock: WallClock
     ) {
         node = membership.id

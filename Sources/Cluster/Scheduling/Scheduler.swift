@@ -187,7 +187,7 @@ struct Scheduler: Sendable {
     /// Without `mayClaim` the round only closes canceled tasks, which may have no other node to do it.
     mutating func beginRound(
         mayAsk: Bool, mayClaim: Bool, _ supervisor: ContainerSupervisor, _ arrays: TaskArrays,
-        _ table: TableReplica, _ membership: Membership, _ clock: WallClock, at now: Instant
+        _ table: TaskTable, _ membership: Membership, _ clock: WallClock, at now: Instant
     ) -> Round? {
         if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
         guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: holders.shares, at: now) else {
@@ -213,7 +213,7 @@ struct Scheduler: Sendable {
     /// - Returns: The close of a canceled task, which needs no claim: give it to the lock, then call
     ///   again. `nil` when the round is complete.
     mutating func advance(
-        _ round: inout Round, _ arrays: TaskArrays, _ table: TableReplica, _ membership: Membership,
+        _ round: inout Round, _ arrays: TaskArrays, _ table: TaskTable, _ membership: Membership,
         at now: Instant
     ) -> LockEvent? {
         while round.batch.count < Stealer.batchMax,

@@ -82,7 +82,7 @@ extension TableMessage: WireCodable {
     func encode(into writer: inout ByteWriter) {
         switch self {
         case .push(let ack, let reach, let deltas):
-            TableMessage.encodePush(ack: ack, reach: reach, into: &writer)
+            writer.raw(TableMessage.pushHead(ack, reach))
             deltas.encode(into: &writer)
         case .stored(let ack):
             writer.byte(2)
@@ -100,7 +100,7 @@ extension TableMessage: WireCodable {
             writer.bool(wantsReply)
             page.encode(into: &writer)
         case .records(let deltas, let voids, let isMore):
-            TableMessage.encodeRecords(voids: voids, isMore: isMore, into: &writer)
+            writer.raw(TableMessage.recordsHead(voids: voids, isMore: isMore))
             deltas.encode(into: &writer)
         case .collected(let page, let wantsReply):
             writer.byte(7)
@@ -120,24 +120,17 @@ extension TableMessage: WireCodable {
     }
 
     /// The beginning of a push; its deltas follow.
-    static func encodePush(ack: UInt64, reach: PushReach, into writer: inout ByteWriter) {
+    static func pushHead(_ ack: UInt64, _ reach: PushReach) -> [UInt8] {
+        var writer = ByteWriter()
         writer.byte(pushTag)
         writer.varint(ack)
         reach.encode(into: &writer)
-    }
-
-    /// The beginning of a push, by itself.
-    static func pushHead(_ ack: UInt64, _ reach: PushReach) -> [UInt8] {
-        var writer = ByteWriter()
-        encodePush(ack: ack, reach: reach, into: &writer)
         return writer.bytes
     }
 
     /// The beginning of an answer; its deltas follow.
-    static func encodeRecords(
-        voids: [VoidDots], isMore: Bool,
-        into writer: inout ByteWriter
-    ) {
+    static func recordsHead(voids: [VoidDots], isMore: Bool) -> [UInt8] {
+        var writer = ByteWriter()
         writer.byte(6)
         writer.bool(isMore)
         writer.list(voids) { writer, void in
@@ -145,6 +138,7 @@ extension TableMessage: WireCodable {
             writer.varint(void.interval.lowerBound)
             writer.varint(void.interval.upperBound)
         }
+        return writer.bytes
     }
 
     init(from reader: inout ByteReader) throws(CodecError) {

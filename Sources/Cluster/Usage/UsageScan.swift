@@ -37,10 +37,8 @@ package struct UsageScan: Sendable {
         self.now = now
     }
 
-    /// Reads the next part of the node's table.
-    package mutating func step(over node: Node) { step(over: node.table, node.arrays.report) }
-
-    mutating func step(over table: TableReplica, _ report: (TaskID) -> ArrayReport?) {
+    /// Reads the next part of the table.
+    mutating func step(over table: TaskTable, _ report: (TaskID) -> ArrayReport?) {
         var budget = UsageScan.stepSize
         let (records, rest) = table.records(from: next, atMost: array == nil ? budget : 1)
         for record in records {
@@ -69,7 +67,7 @@ package struct UsageScan: Sendable {
 
     /// Adds an array's chunks page by page, then its members; `false` if the budget ends first.
     private mutating func add(
-        array record: TaskRecord, _ report: ArrayReport, _ table: TableReplica, _ budget: inout Int
+        array record: TaskRecord, _ report: ArrayReport, _ table: TaskTable, _ budget: inout Int
     ) -> Bool {
         guard period.overlaps(from: record.submitted, to: record.closed) else { return true }
         var cursor = array.flatMap { $0.id == record.id ? $0 : nil } ?? ArrayCursor(id: record.id)
@@ -92,7 +90,7 @@ package struct UsageScan: Sendable {
 
     /// Adds the chunks that the cursor's page covers, and returns how many there are.
     private func addPage(
-        of record: TaskRecord, _ table: TableReplica, _ cursor: inout ArrayCursor,
+        of record: TaskRecord, _ table: TaskTable, _ cursor: inout ArrayCursor,
         to sum: inout UsageTotals
     ) -> Int {
         let spec = record.spec

@@ -35,7 +35,7 @@ struct DashboardController: Sendable {
         let (name, tasks, members, length, nodes) = try await driver.read { node in
             (
                 node.configuration.name, node.taskCounts, node.arrayMemberCounts,
-                QueueLength(of: node), node.nodes(at: NodeDriver.now)
+                node.queueLength, node.nodes(at: NodeDriver.now)
             )
         }
         func named(_ counts: [TaskState: Int]) -> [String: Int] {
@@ -77,7 +77,7 @@ struct DashboardController: Sendable {
     }
 
     private func encodedShares() async throws -> ByteBuffer {
-        try await scanner.run(on: { SubmitterShares(of: $0) }) { shares in
+        try await scanner.run(on: { $0.submitterShares }) { shares in
             let views = shares.bySubmitter().map { submitter, share in
                 ShareView(
                     submitter: submitter, queued: share.length.queued,
@@ -112,7 +112,7 @@ struct DashboardController: Sendable {
             "timeline", parameters.get("since"), parameters.get("until"), "\(limit)", query.node,
             query.submitter
         ) { [query] in
-            try await scanner.run(on: { TableSnapshot(of: $0) }) { table in
+            try await scanner.run(on: { $0.tableSnapshot }) { table in
                 try ByteBuffer(
                     json: TimelineView(Timeline(query, in: table), of: query.period, now: now))
             }
@@ -129,7 +129,7 @@ struct DashboardController: Sendable {
         let to = try parameters.number("to", in: from + 1...max(count, from + 1)) ?? count
         let cells = try parameters.number("cells", in: Self.itemCounts) ?? 1_024
         return try await replies.response("members", "\(id) \(from) \(to) \(cells)") {
-            try await scanner.run(on: { MemberStates(of: id, on: $0) }) { states in
+            try await scanner.run(on: { $0.memberStates(of: id) }) { states in
                 guard let states, from < to, to <= states.indices.count else {
                     throw Refusal.removed(id)
                 }

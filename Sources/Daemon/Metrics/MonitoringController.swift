@@ -19,7 +19,7 @@ struct MonitoringController: Sendable {
 
     func readiness(_: APIContext) async throws -> Response {
         let refusal = try await driver.read {
-            ClusterHealth.unreadiness(of: $0, at: NodeDriver.now)
+            $0.unreadiness(at: NodeDriver.now)
         }
         if let refusal { throw refusal }
         return Response(ByteBuffer(string: "ready\n"), type: Self.plain)

@@ -22,10 +22,10 @@ struct NodeMetrics: Sendable {
         own = nodes.first { $0.id == node.id }
         (id, name) = (node.id, node.configuration.name)
         capacity = node.configuration.takesTasks ? node.configuration.capacity : .zero
-        used = Resources(usedOn: node, at: now)
+        used = node.used(at: now)
         hasLease = node.hasLease
         blobs = node.blobCounts
-        health = ClusterHealth(of: node, at: now)
+        health = node.health(at: now)
     }
 
     func add(to text: inout PrometheusText) {

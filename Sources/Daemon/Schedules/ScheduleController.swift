@@ -41,7 +41,7 @@ struct ScheduleController: Sendable {
         }
         guard let first = found.first else { throw Self.noSchedule(name) }
         guard found.count == 1 else {
-            let ids = found.prefix(TableReplica.matchesMax).map { "\($0.id)" }
+            let ids = found.prefix(TaskTable.matchesMax).map { "\($0.id)" }
             throw Refusal(
                 .conflict,
                 "\(name) matches \(found.count) schedules (\(ids.joined(separator: ", "))); use "

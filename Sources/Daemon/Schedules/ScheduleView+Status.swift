@@ -13,7 +13,7 @@ extension ScheduleView {
         waitsFor =
             status.obstacle
             ?? status.openRuns.first.flatMap { run in
-                WaitReport(node, at: NodeDriver.now).obstacleEverywhere(to: run)
+                node.waits(at: NodeDriver.now).obstacleEverywhere(to: run)
                     .map { "run \(run): \(WaitView($0).text)" }
             }
         let scheduled = status.lastRun.map {

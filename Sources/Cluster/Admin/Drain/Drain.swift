@@ -12,7 +12,7 @@ struct Drain: Sendable {
     struct Context {
         let supervisor: ContainerSupervisor
         let lock: LockNode
-        let table: TableReplica
+        let replica: TableReplica
         let trees: TreeService
         let membership: Membership
         /// Whether the node has a lease under a session of this process.
@@ -146,7 +146,7 @@ struct Drain: Sendable {
             guard context.trees.repair.isHandoverOver else { return [] }
             actions = finishCopies(context)
         case .taskTable:
-            guard context.table.unsharedCount == 0 || context.table.peers.isEmpty else { return [] }
+            guard context.replica.unsharedCount == 0 || !context.replica.hasPeers else { return [] }
             handover = .over
             actions = [.cancelHandover]
         case .over:
@@ -242,18 +242,6 @@ struct Drain: Sendable {
 
 extension Allocation {
     fileprivate var mayBeRunning: Bool { phase == .starting || phase == .running }
-}
-
-extension Drain.Context {
-    init(of node: Node, at now: Instant) {
-        self.init(
-            supervisor: node.supervisor, lock: node.lock, table: node.table, trees: node.trees,
-            membership: node.membership,
-            hasSession: !node.lease.needsSession && node.lock.mayAcquire
-                && node.lock.holdsLease(at: now),
-            isClaiming: node.scheduler.stealer.isAsking, wall: node.clock.wall.time(at: now),
-            now: now)
-    }
 }
 
 /// A number and its noun, as in "1 task" and "2 tasks".

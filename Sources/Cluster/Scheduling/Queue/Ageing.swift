@@ -55,13 +55,8 @@ struct Ageing: Sendable {
     func age(of submitter: String, priority: Int32? = nil, waitingSince since: Instant) -> Int {
         guard steps.count > 1, steps[steps.count - 2] > since else { return 0 }
         let start = max(since, lastClaim(of: submitter, priority: priority) ?? since)
-        var (low, high) = (0, steps.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if steps[middle] <= start { low = middle + 1 } else { high = middle }
-        }
         // The step in which the wait began is not a whole one.
-        return max(steps.count - low - 1, 0)
+        return max(steps.count - steps.partitionPoint { $0 <= start } - 1, 0)
     }
 
     /// The priority at which a line competes, when the highest one that waits is `top`.

@@ -90,12 +90,5 @@ struct QueueLines: Sendable {
     }
 
     /// Where a key is, or belongs.
-    private func position(of key: QueueKey) -> Int {
-        var (low, high) = (0, keys.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if keys[middle] < key { low = middle + 1 } else { high = middle }
-        }
-        return low
-    }
+    private func position(of key: QueueKey) -> Int { keys.partitionPoint { $0 < key } }
 }

@@ -153,12 +153,7 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
     }
 
     private func firstRun(endingAtOrAfter number: Int) -> Int {
-        var (low, high) = (0, runs.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if runs[middle].chunks.upperBound < number { low = middle + 1 } else { high = middle }
-        }
-        return low
+        runs.partitionPoint { $0.chunks.upperBound < number }
     }
 }
 

@@ -12,7 +12,7 @@ struct ClusterController: Sendable {
     }
 
     func health(_: APIContext) async throws -> Response {
-        try .json(HealthView(try await driver.read { ClusterHealth(of: $0, at: NodeDriver.now) }))
+        try .json(HealthView(try await driver.read { $0.health(at: NodeDriver.now) }))
     }
 
     func tokens(_: APIContext) async throws -> Response {
@@ -50,7 +50,7 @@ struct ClusterController: Sendable {
             let now = NodeDriver.now
             return RecoveryView(
                 generation: node.lockCommitted.generation,
-                secondsLeft: WaitReport(node, at: now).lockWait?.timeLeft?.secondsRoundedUp,
+                secondsLeft: node.waits(at: now).lockWait?.timeLeft?.secondsRoundedUp,
                 deadNodes: node.nodes(at: now).filter { $0.state == .dead }.map(\.name).sorted())
         }
         return try .json(view, status: .accepted)
@@ -72,7 +72,7 @@ struct ClusterController: Sendable {
             try Task.checkCancellation()
             scan = try await driver.read { [scan] node in
                 var next = scan
-                next.step(over: node)
+                node.advance(&next)
                 return next
             }
         }

@@ -14,7 +14,7 @@ struct Receipt: Sendable {
     ]
 
     init(for task: TaskID, copies: Int, ack: String?, on node: Node) {
-        let report = WaitReport(node, at: NodeDriver.now)
+        let report = node.waits(at: NodeDriver.now)
         // A schedule is no task, and has no wait of its own.
         let reason = report.wait(of: task) ?? report.obstacleEverywhere(to: task)
         wait = reason.flatMap { Self.lastingWaits.contains($0.kind) ? WaitView($0) : nil }

@@ -30,7 +30,7 @@ struct TaskFinder: Sendable {
         guard let first = found.first else { throw Refusal.noTask(fragment) }
         guard found.count == 1 else {
             let list = found.map { "\($0)" }.joined(separator: ", ")
-            let more = found.count < TableReplica.matchesMax ? "" : " and possibly more"
+            let more = found.count < TaskTable.matchesMax ? "" : " and possibly more"
             throw Refusal(
                 .conflict,
                 "task ID \(fragment) is ambiguous: it matches \(list)\(more); use more of the ID")

@@ -69,7 +69,7 @@ struct TaskListController: Sendable {
 
     private func select(_ selection: TaskSelection) async throws -> TaskSelection.Page {
         let scan = { @Sendable in
-            try await scanner.run(on: { TableSnapshot(of: $0) }) { selection.page(in: $0) }
+            try await scanner.run(on: { $0.tableSnapshot }) { selection.page(in: $0) }
         }
         guard selection.isShared else { return try await scan() }
         return try await sharedPages.value(for: selection, compute: scan)

@@ -12,7 +12,7 @@ extension WaitView {
 
     /// Why a task waits, with the cause of a failed start if the caller may see that.
     init?(of task: TaskID, in node: Node, at now: Instant, for caller: Caller?) {
-        guard var wait = WaitReport(node, at: now).wait(of: task) else { return nil }
+        guard var wait = node.waits(at: now).wait(of: task) else { return nil }
         if wait.kind == .backoff || wait.kind == .turn,
             caller?.maySeeDetails(of: node.spec(of: task)?.submitter) == true,
             let cause = node.startFailure(of: task)

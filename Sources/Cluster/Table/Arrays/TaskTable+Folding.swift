@@ -2,7 +2,7 @@ import CRDT
 import Model
 
 /// This node's own changes of arrays: rows for chunks, and their results folded into summary and pages.
-extension TableReplica {
+extension TaskTable {
     /// A summary of up to so many runs is pushed whole, so that each push makes up for lost ones.
     private static let wholeSummaryRunsMax = 64
 
@@ -14,7 +14,7 @@ extension TableReplica {
         }
         var delta = TaskDelta(chunk)
         delta.rows = [row]
-        create(delta, at: now)
+        joinOwn(delta, at: now)
     }
 
     /// Writes a chunk's close, and creates the chunk's row with it if there is none.
@@ -25,7 +25,7 @@ extension TableReplica {
         guard let array = tasks[id.array], var chunk = array.queuedChunk(id.number) else { return }
         var delta = TaskDelta(chunk)
         delta.close = close
-        guard isCollected(chunk.birth) else { return create(delta, at: now) }
+        guard isCollected(chunk.birth) else { return joinOwn(delta, at: now) }
         _ = chunk.join(delta)
         fold([chunk], into: array, at: now)
     }
@@ -48,12 +48,12 @@ extension TableReplica {
             } else {
                 var delta = TaskDelta(array.emptyPage(number))
                 delta.folded = folded
-                create(delta, at: now)
+                joinOwn(delta, at: now)
             }
         }
         guard !lacking.summary.isEmpty else { return }
         var summary = lacking.summary
-        if array.summary.runs.count <= TableReplica.wholeSummaryRunsMax {
+        if array.summary.runs.count <= TaskTable.wholeSummaryRunsMax {
             summary.join(array.summary)
         }
         mutate(array.id, at: now) { $0.folded = TaskRecord.Folded(summary: summary) }
@@ -83,11 +83,5 @@ extension TableReplica {
 
     private func rows(_ numbers: [Int], of array: TaskID) -> [TaskRecord] {
         numbers.compactMap { chunkRow(ChunkID(array: array, number: $0)) }
-    }
-
-    private mutating func create(_ part: TaskDelta, at now: Instant) {
-        var delta = part
-        delta.dots = [drawDot()]
-        joinOwn(delta, at: now)
     }
 }

@@ -2,7 +2,7 @@ import CRDT
 package import Model
 
 /// What the table knows about the chunks of arrays, and whether it has room for more.
-extension TableReplica {
+extension TaskTable {
     /// With so many bytes of ended tasks and chunks in the lock, new arrays are refused.
     ///
     /// History keeps 36 MiB, and at 48 MiB the lock stops every task.
@@ -117,7 +117,7 @@ extension TableReplica {
 
     /// Whether another chunk may get a row; if not, chunks wait until collection has caught up.
     package var hasRoomForChunks: Bool {
-        !isFull && lockSizeBytes < TableReplica.lockSizeBytesForChunksMax
+        !isFull && lockSizeBytes < TaskTable.lockSizeBytesForChunksMax
     }
 
     /// Why the table does not take a new array; `nil` when it does.
@@ -130,7 +130,7 @@ extension TableReplica {
         }
         let advice = "try again when older tasks have been removed from the history"
         if isFull { return "the task table is full; \(advice)" }
-        if lockSizeBytes >= TableReplica.lockSizeBytesForArraysMax {
+        if lockSizeBytes >= TaskTable.lockSizeBytesForArraysMax {
             return "the lock is nearly full of ended tasks; \(advice)"
         }
         if collected.intervalCount >= configuration.intervalsMax / 2 {

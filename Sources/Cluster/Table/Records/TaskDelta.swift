@@ -236,8 +236,7 @@ extension TaskDelta: WireCodable {
         var fields = ByteReader(bytes)
         let frames = try fields.fields { (tag, content) throws(CodecError) in
             switch tag {
-            case Tag.submission:
-                boxedSubmission = Box(try TaskRecord.Submission(from: &content))
+            case Tag.submission: boxedSubmission = Box(try TaskRecord.Submission(from: &content))
             case Tag.cancel:
                 guard try content.byte() == 1 else { throw .malformed }
                 isCancelRequested = true

@@ -31,8 +31,7 @@ struct DotList: Sendable {
     subscript(position: Int) -> Dot {
         precondition(0 <= position && position < count, "there is no such dot")
         guard position < inlineCount else { return others[position - Int(inlineCount)] }
-        return Dot(
-            origin: origins[Int(seconds >> position & 1)], sequence: sequences[position])
+        return Dot(origin: origins[Int(seconds >> position & 1)], sequence: sequences[position])
     }
 
     func contains(_ dot: Dot) -> Bool {

@@ -113,8 +113,8 @@ struct TaskHistory: Sendable {
     }
 
     /// Drops the timers of tasks that other nodes have collected, once they outnumber the rest.
-    mutating func dropStaleTimers(among tasks: TableReplica.Tasks) {
-        guard timers.count > 2 * tasks.count + TableReplica.closedSlack else { return }
+    mutating func dropStaleTimers(among tasks: TaskTable.Tasks) {
+        guard timers.count > 2 * tasks.count + TaskTable.closedSlack else { return }
         timers.keep { tasks.position(of: $0) != nil }
     }
 

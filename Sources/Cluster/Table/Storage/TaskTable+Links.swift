@@ -3,7 +3,7 @@ package import Model
 
 /// Keeps up the links between records: from arrays to their parts, from schedules to their runs, and
 /// from parents to dependents.
-extension TableReplica {
+extension TaskTable {
     /// The tasks and arrays without a close that depend on a parent, in rising order.
     package func openDependents(of parent: TaskID) -> [TaskID] {
         dependents.tasks(dependingOn: parent)

@@ -115,9 +115,7 @@ extension TableRange {
     }
 
     /// Writes an ID as what it shares with the one before, and the rest without its last zeros.
-    private static func encode(
-        _ id: TaskID, after last: TaskID, into writer: inout ByteWriter
-    ) {
+    private static func encode(_ id: TaskID, after last: TaskID, into writer: inout ByteWriter) {
         let bytes = id.value.bytes
         let shared = zip(last.value.bytes, bytes).prefix { $0 == $1 }.count
         var rest = bytes[shared...]

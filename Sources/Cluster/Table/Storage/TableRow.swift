@@ -42,9 +42,7 @@ enum TableRow {
     }
 
     /// Reads a row of either kind.
-    static func read(
-        _ row: DurableImage.Row
-    ) throws(CodecError) -> (set: TableSet, dots: DotSet) {
+    static func read(_ row: DurableImage.Row) throws(CodecError) -> (set: TableSet, dots: DotSet) {
         var key = ByteReader(row.key)
         var value = ByteReader(row.value)
         let kind = try key.byte()

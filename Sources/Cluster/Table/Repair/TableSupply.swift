@@ -3,17 +3,13 @@ import Model
 
 /// What a peer lacks, gathered into messages up to a bound.
 struct TableSupply: Sendable {
-    private let sizeBytesMax: Int
+    private let sizeBytesMax = TableConfiguration.messageSizeBytesMax
     private var parts: [TablePart] = []
     private var part = TablePart()
     private var ids: Set<TaskID> = []
-    private var voids: [(origin: UInt64, interval: ClosedRange<UInt64>)] = []
+    private var voids: [TableMessage.VoidDots] = []
     /// Whether there is more than was gathered.
     private(set) var isCut = false
-
-    init(sizeBytesMax: Int) {
-        self.sizeBytesMax = sizeBytesMax
-    }
 
     /// Whether the peer lacks dots that stand for nothing here.
     var hasVoids: Bool { !voids.isEmpty }
@@ -47,11 +43,9 @@ struct TableSupply: Sendable {
     /// The messages; voids come with the last records, not before them.
     func messages() -> [[UInt8]] {
         guard part.count > 0 || !voids.isEmpty else { return [] }
-        return parts.map { part in
-            part.message { TableMessage.encodeRecords(voids: [], isMore: false, into: &$0) }
-        } + [
-            part.message { TableMessage.encodeRecords(voids: voids, isMore: isCut, into: &$0) }
-        ]
+        let head = TableMessage.recordsHead(voids: [], isMore: false)
+        let lastHead = TableMessage.recordsHead(voids: voids, isMore: isCut)
+        return parts.map { $0.message(after: head) } + [part.message(after: lastHead)]
     }
 }
 

@@ -55,15 +55,7 @@ struct DotIndex: Sendable {
         return place < origins.count && origins[place] == origin ? place : nil
     }
 
-    private func lowerBound(of origin: UInt64) -> Int {
-        var low = 0
-        var high = origins.count
-        while low < high {
-            let middle = (low &+ high) / 2
-            if origins[middle] < origin { low = middle &+ 1 } else { high = middle }
-        }
-        return low
-    }
+    private func lowerBound(of origin: UInt64) -> Int { origins.partitionPoint { $0 < origin } }
 
     /// Traps when the parts contradict each other; for tests.
     func checkInvariants() {

@@ -14,7 +14,7 @@ struct TableOutbox: Sendable {
 
         var isEmpty: Bool { deltas.isEmpty }
 
-        mutating func add(_ delta: TaskDelta, hops: UInt8) {
+        mutating func add(_ delta: TaskDelta, hops: UInt8 = 0) {
             if deltas[delta.id] == nil {
                 order.append(delta.id)
                 deltas[delta.id] = delta
@@ -29,9 +29,6 @@ struct TableOutbox: Sendable {
 
     var own = Lane()
     var passedOn = Lane()
-    var lastPush = Instant.zero
-    /// When they are pushed; `nil` when there are none.
-    var due: Instant?
 
     /// So many tasks wait at most before they are pushed without further delay.
     static let countMax = 4_096
@@ -39,15 +36,6 @@ struct TableOutbox: Sendable {
     var isEmpty: Bool { own.isEmpty && passedOn.isEmpty }
     var count: Int { own.deltas.count + passedOn.deltas.count }
     var isFull: Bool { count >= TableOutbox.countMax }
-
-    /// Adds an own change, or one to be passed on so far.
-    mutating func add(_ delta: TaskDelta, hops: UInt8?) {
-        if let hops {
-            passedOn.add(delta, hops: hops)
-        } else {
-            own.add(delta, hops: 0)
-        }
-    }
 
     mutating func remove(_ id: TaskID) {
         own.remove(id)
@@ -120,9 +108,9 @@ struct TablePart: Sendable {
     }
 
     /// The message, with the head that `TableMessage` writes before the deltas.
-    func message(_ head: (inout ByteWriter) -> Void) -> [UInt8] {
-        var writer = ByteWriter(reservingBytes: content.bytes.count + 32)
-        head(&writer)
+    func message(after head: [UInt8]) -> [UInt8] {
+        var writer = ByteWriter(reservingBytes: head.count + content.bytes.count + 8)
+        writer.raw(head)
         writer.varint(UInt64(count))
         writer.raw(content.bytes)
         return writer.bytes

@@ -165,8 +165,7 @@ extension AttemptRow {
     ///
     /// Of the fields and not of the row's bytes: encoding it would be a quarter of a change's cost.
     var print: UInt64 {
-        let steps =
-            UInt64(token.generation) << 32 | UInt64(phase.rawValue) << 8 | UInt64(times)
+        let steps = UInt64(token.generation) << 32 | UInt64(phase.rawValue) << 8 | UInt64(times)
         var sum = Fingerprint.part(0, token.index) &+ Fingerprint.part(1, steps)
         sum &+= Fingerprint.part(2, session.value)
         sum &+= Fingerprint.part(3, node.value.high) &+ Fingerprint.part(4, node.value.low)
@@ -277,8 +276,7 @@ extension AttemptRow: WireCodable {
         claimed = try time(Part.claimed, &row)
         started = try time(Part.started, &row)
         ended = try time(Part.ended, &row)
-        (usage, unknownTail) = AttemptRow.tail(
-            try row.tail(max: UnknownFields.tailSizeBytesMax))
+        (usage, unknownTail) = AttemptRow.tail(try row.tail(max: UnknownFields.tailSizeBytesMax))
         // Parts that this version does not know, or that say nothing, have no canonical form.
         guard parts == self.parts else { throw .notCanonical }
     }

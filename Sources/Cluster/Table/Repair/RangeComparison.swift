@@ -4,19 +4,24 @@ import Model
 /// Anti-entropy by fingerprints: finds records that differ, whatever the contexts claim.
 ///
 /// It mends what a damaged or restored disk lost, and what a wrong claim kept from a replica.
-extension TableReplica {
+struct RangeComparison {
+    let tasks: TaskTable.Tasks
+
     /// Sends the fingerprints of the whole table, in a few parts.
-    func beginRanges(with peer: NodeID, emit: (TableEffect) -> Void) {
+    func begin(with peer: NodeID, _ io: inout TableIO) {
         let whole = TableRange.whole
         let ranges = divide(from: whole.lower, to: whole.upper)
-        send(TableMessage.ranges(ranges).encoded, to: peer, emit: emit)
+        io.send(.ranges(ranges), to: peer)
     }
 
     /// Compares a peer's ranges with the own: divides those that differ, or lists them when they
     /// are short, and sends the records that a list lacks.
-    mutating func compare(_ ranges: [TableRange], with peer: NodeID, emit: (TableEffect) -> Void) {
+    ///
+    /// - Returns: The tasks that `TableMutation.readsAbsenceAsRemoval` loses; otherwise none.
+    func compare(_ ranges: [TableRange], with peer: NodeID, _ io: inout TableIO) -> [TaskID] {
+        var lost: [TaskID]? = io.configuration.mutation.isOn(.readsAbsenceAsRemoval) ? [] : nil
         var answer: [TableRange] = []
-        var supply = TableSupply(sizeBytesMax: TableConfiguration.messageSizeBytesMax)
+        var supply = TableSupply()
         for range in ranges where answer.count < TableRange.countMax {
             switch range.content {
             case .sum(let theirs):
@@ -24,41 +29,40 @@ extension TableReplica {
                 guard own.fingerprint != theirs else { continue }
                 answer += divide(from: range.lower, to: range.upper)
             case .prints(let theirs):
-                let wanted = compare(theirs, in: range, supply: &supply)
+                let wanted = compare(theirs, in: range, supply: &supply, lost: &lost)
                 guard !wanted.isEmpty else { continue }
                 answer.append(
                     TableRange(lower: range.lower, upper: range.upper, content: .wanted(wanted)))
             case .wanted(let prints):
                 let wanted = Set(prints)
                 tasks.forEach(from: range.lower, to: range.upper) { _, record in
-                    !wanted.contains(TableReplica.mark(of: record)) || supply.add(record)
+                    !wanted.contains(Self.mark(of: record)) || supply.add(record)
                 }
             }
         }
         if !answer.isEmpty {
             let bounded = Array(answer.prefix(TableRange.countMax))
-            send(TableMessage.ranges(bounded).encoded, to: peer, emit: emit)
+            io.send(.ranges(bounded), to: peer)
         }
-        for message in supply.messages() { send(message, to: peer, emit: emit) }
+        for message in supply.messages() { io.send(message, to: peer) }
+        return lost ?? []
     }
 
     /// Gathers what a list lacks; returns the prints in it that no record here has.
-    private mutating func compare(
-        _ theirs: [UInt32], in range: TableRange, supply: inout TableSupply
+    private func compare(
+        _ theirs: [UInt32], in range: TableRange, supply: inout TableSupply, lost: inout [TaskID]?
     ) -> [UInt32] {
         var unknown = Set(theirs)
         let listed = unknown
-        var absent: [TaskID] = []
         tasks.forEach(from: range.lower, to: range.upper) { id, record in
-            let print = TableReplica.mark(of: record)
+            let print = Self.mark(of: record)
             unknown.remove(print)
-            if configuration.mutation.isOn(.readsAbsenceAsRemoval), !listed.contains(print) {
-                absent.append(id)
+            if lost != nil, !listed.contains(print) {
+                lost?.append(id)
                 return true
             }
             return listed.contains(print) || supply.add(record)
         }
-        for id in absent { tasks.remove(id) }
         // A cut comparison has not looked at all records: what it misses is found next time.
         return supply.isCut ? [] : theirs.filter(unknown.contains)
     }
@@ -68,7 +72,7 @@ extension TableReplica {
         guard tasks.summary(from: lower, to: upper).count > TableRange.listedMax else {
             var prints: [UInt32] = []
             tasks.forEach(from: lower, to: upper) { _, record in
-                prints.append(TableReplica.mark(of: record))
+                prints.append(Self.mark(of: record))
                 return true
             }
             return [TableRange(lower: lower, upper: upper, content: .prints(prints))]

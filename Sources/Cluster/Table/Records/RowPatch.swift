@@ -180,8 +180,7 @@ extension RowPatch: WireCodable {
         let parts = try reader.byte()
         let head = try reader.byte()
         guard
-            let phase = AttemptRow.Phase(
-                rawValue: head & ~(RowPatch.countBit | RowPatch.usageBit))
+            let phase = AttemptRow.Phase(rawValue: head & ~(RowPatch.countBit | RowPatch.usageBit))
         else {
             throw .malformed
         }

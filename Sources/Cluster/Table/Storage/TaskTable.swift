@@ -1,8 +1,66 @@
 import CRDT
-package import Model
+import Model
 
-/// What another replica says, joined into this one, and what is found on disk at the start.
-extension TableReplica {
+/// The storage of a `TableReplica`: its records, what is derived from them, and their way to disk.
+///
+/// Existence and content of tasks are joins only. This file has the only ways in which records and
+/// collected births change; the extensions decide when. Other components read it and never change it.
+package struct TaskTable: Sendable {
+    let node: NodeID
+    let configuration: TableConfiguration
+
+    /// All tasks that are known and were not collected.
+    typealias Tasks = RangedMap<TaskID, TaskRecord>
+    private(set) var tasks = Tasks()
+    /// How many tasks are in which state, as of the last event.
+    private(set) var stateCounts: [TaskState: Int] = [:]
+    /// Where tasks were found last.
+    private var guesses = Tasks.Guesses()
+    /// Which task a mutation belongs to.
+    private(set) var index = DotIndex()
+    private(set) var collected = DotSet()
+    /// What was collected here last; others may bring it back under a birth that nobody here knows.
+    private(set) var collectedTasks = CollectedTasks()
+    /// Counts the changes of this replica.
+    private(set) var revision: UInt64 = 0
+    /// Tasks whose records have grown by this event, in the order in which they did.
+    private var grown: [TaskID] = []
+    /// How many rows could not be read at the start; peers send those tasks again.
+    private(set) var damagedRows = 0
+    /// Records found on disk though they were collected; dropped with the first event.
+    private var collectedAtStart: [TaskID] = []
+
+    // Components, which guard their own state.
+    var issuer: DotIssuer
+    /// Which task a birth belongs to.
+    var birthIndex = DotIndex()
+    var parts = PartIndex()
+    var schedules = ScheduleIndex()
+    var dependents = DependentIndex()
+    var foldRevisions = FoldRevisions()
+    /// When each closed task may be collected.
+    var closed: TaskHistory
+    /// By what their retention is counted from one life to the next.
+    var runningTime: RunningTime
+    var writes: TableWrites
+    var outbox = TableOutbox()
+
+    init(
+        node: NodeID, bootID: BootID, restored: DurableImage, _ configuration: TableConfiguration,
+        at now: Instant
+    ) {
+        self.node = node
+        self.configuration = configuration
+        issuer = DotIssuer(
+            origin: configuration.mutation.isOn(.reusesOrigin) ? node.value.low : bootID.value)
+        closed = TaskHistory(retention: configuration.retention, limits: configuration.history)
+        runningTime = RunningTime(startingAt: now)
+        writes = TableWrites(intervalsMax: configuration.intervalsMax)
+        restore(restored, at: now)
+    }
+
+    // MARK: Joining
+
     /// What became of a delta.
     enum Joined: Hashable {
         /// The table has grown.
@@ -80,10 +138,6 @@ extension TableReplica {
         return taken.hasGrown ? .grown : .named
     }
 
-    /// Others' tasks are still taken in when this node has stopped to take submissions: what its
-    /// peers have accepted meanwhile must find room.
-    var heldMax: Int { configuration.tasksMax + configuration.tasksMax / 4 }
-
     private mutating func note(_ taken: TaskRecord.Taken, of id: TaskID) {
         for number in taken.newDots.indices {
             index.set(id, for: taken.newDots[number])
@@ -102,7 +156,7 @@ extension TableReplica {
     private mutating func noteChange(_ taken: TaskRecord.Taken, of id: TaskID, at now: Instant) {
         // What has changed since the last write is already named in the next one.
         if taken.revisionBefore <= writes.gatheredFrom { writes.next.changed.append(id) }
-        if taken.hasGrown { writes.grown.append(id) }
+        if taken.hasGrown { grown.append(id) }
         let isLinkNew = taken.isRecordNew || taken.isCloseNew || taken.replacedSubmission != nil
         let isIndexed = isLinkNew || taken.hasFolded || taken.replacedCloseTime != nil
         // Two nodes may make the same fold: the second one brings only a dot.
@@ -142,46 +196,10 @@ extension TableReplica {
     }
 
     /// Forgets which task a mutation belongs to, unless it is another's.
-    mutating func forget(_ dot: Dot, of id: TaskID) {
+    private mutating func forget(_ dot: Dot, of id: TaskID) {
         guard index[dot] == id else { return }
         index.remove(dot)
         foldRevisions.remove(dot)
-    }
-
-    /// What became of the deltas of a message.
-    struct TakenDeltas {
-        /// Whether any of it was news.
-        var isAnyNews = false
-        /// Whether all of it found a place.
-        var isComplete = true
-        /// The tasks of which this node lacks what a delta builds upon.
-        var unplaced: [TaskID] = []
-        /// How many deltas were news.
-        var newsCount = 0
-    }
-
-    /// Takes in what a peer sent; news are passed on to somebody by chance, when `hops` says how far.
-    mutating func take(
-        _ deltas: consuming TableDeltas, from sender: NodeID, hops: UInt8?, at now: Instant,
-        emit: (TableEffect) -> Void
-    ) -> TakenDeltas {
-        var taken = TakenDeltas(isComplete: deltas.unreadableCount == 0)
-        let source = TaskRecord.Source(
-            sender: sender, keepsPatches: hops != nil,
-            isStrict: !configuration.mutation.isOn(.mergesWithGaps))
-        // They are changed in their places: nobody else has this message any more.
-        let count = deltas.readable.count
-        for first in stride(from: 0, to: count, by: TableReplica.soughtTogetherMax) {
-            let group = first..<min(first + TableReplica.soughtTogetherMax, count)
-            let sights = sights(of: deltas.readable[group], isStrict: source.isStrict)
-            for index in group {
-                take(
-                    &deltas.readable[index], sight: sights[index - first], from: source,
-                    hops: hops, at: now, &taken, emit: emit)
-            }
-        }
-        taken.isComplete = taken.isComplete && taken.unplaced.isEmpty
-        return taken
     }
 
     /// What a first look at a delta finds, before it or its neighbours are joined.
@@ -202,8 +220,8 @@ extension TableReplica {
     ///
     /// Tasks that change together are anywhere in memory. Each by itself would wait for it several
     /// times; looked at together, one step of all after the other, they wait at the same time.
-    private mutating func sights(of deltas: ArraySlice<TaskDelta>, isStrict: Bool) -> [Sight?] {
-        guard deltas.count >= TableReplica.soughtTogetherMin else { return deltas.map { _ in nil } }
+    mutating func sights(of deltas: ArraySlice<TaskDelta>, isStrict: Bool) -> [Sight?] {
+        guard deltas.count >= TaskTable.soughtTogetherMin else { return deltas.map { _ in nil } }
         let places = tasks.positions(of: deltas.map(\.id), guesses: &guesses) {
             // Above the last 62 bits, which are drawn at random, are two that never change.
             $0.value.low << 2
@@ -217,76 +235,109 @@ extension TableReplica {
         }
     }
 
-    private mutating func take(
-        _ delta: inout TaskDelta, sight: Sight?, from source: TaskRecord.Source, hops: UInt8?,
-        at now: Instant, _ taken: inout TakenDeltas, emit: (TableEffect) -> Void
-    ) {
-        for index in delta.dots.indices {
-            let dot = delta.dots[index]
-            heed(dot.sequence, of: dot.origin, isBirth: false, at: now, emit: emit)
-        }
-        if delta.boxedSubmission != nil || !delta.births.isEmpty {
-            let births = delta.allBirths
-            for birth in births {
-                heed(birth.sequence, of: birth.origin.value, isBirth: true, at: now, emit: emit)
-            }
-            if births.contains(where: isCollected) || collectedTasks.contains(delta.id)
-                || delta.isArray && isCollected(array: delta.id)
-            {
-                discard(delta, births: births, at: now, emit: emit)
-                taken.isAnyNews = true
-                return
+    // MARK: Removing
+
+    /// Joins births that another node says were collected; their records go.
+    mutating func learnCollected(_ births: DotSet, _ io: inout TableIO) {
+        var ids: [TaskID] = []
+        for (origin, interval) in births.subtracting(collected)
+        where hasRoom(forCollected: interval, of: origin) {
+            issuer.heed(interval.upperBound, of: origin, isBirth: true, &io)
+            collected.insert(interval, of: origin)
+            writes.next.births.insert(interval, of: origin)
+            birthIndex.forEach(in: interval, of: origin) { _, id in
+                ids.append(id)
+                return true
             }
         }
-        let joined = join(&delta, from: source, at: now, seen: sight)
-        switch joined {
-        case .grown, .named:
-            taken.isAnyNews = true
-            taken.newsCount += 1
-            if joined == .grown, let hops { outbox.add(delta, hops: hops) }
-        case .known: break
-        case .unplaced: taken.unplaced.append(delta.id)
-        case .refused:
-            taken.isComplete = false
-            if delta.boxedSubmission == nil { taken.unplaced.append(delta.id) }
+        drop(ids.compactMap { tasks[$0] }, &io)
+    }
+
+    /// Puts a birth into the set of those that are done with.
+    mutating func collect(_ birth: BirthDot) {
+        collect(birth.sequence...birth.sequence, of: birth.origin.value)
+    }
+
+    mutating func collect(_ births: ClosedRange<UInt64>, of origin: UInt64) {
+        guard !configuration.mutation.isOn(.forgetsCollected) else { return }
+        guard collected.insert(births, of: origin) else { return }
+        writes.next.births.insert(births, of: origin)
+    }
+
+    /// Takes one record out of the table, unless it is gone; all its births are collected with it.
+    mutating func remove(_ record: TaskRecord, _ io: inout TableIO) {
+        guard let record = tasks.remove(record.id) else { return }
+        if let state = record.countedState { stateCounts[state, default: 0] -= 1 }
+        unlink(record.id, record.spec, at: io.now)
+        // A part has only one birth, and that is enough to know it by.
+        if !record.isPart {
+            closed.remove(record)
+            if !configuration.mutation.isOn(.forgetsCollected) { collectedTasks.insert(record.id) }
         }
-    }
-
-    /// A task that was collected comes once more: nothing of it is taken in, and what this node has
-    /// of it under another birth goes too.
-    private mutating func discard(
-        _ delta: TaskDelta, births: [BirthDot], at now: Instant, emit: (TableEffect) -> Void
-    ) {
-        if writes.next.dots.intervalCount < configuration.intervalsMax {
-            writes.void(delta.dots)
+        for dot in record.dots { forget(dot, of: record.id) }
+        for birth in record.births {
+            collect(birth)
+            if birthIndex[birth.dot] == record.id { birthIndex.remove(birth.dot) }
         }
-        for birth in births { collect(birth) }
-        if delta.isArray { dropParts(of: delta.id, at: now, emit: emit) }
-        if let record = tasks[delta.id] { drop([record], at: now, emit: emit) }
+        collectSkippedRuns(of: record)
+        outbox.remove(record.id)
+        writes.next.changed.append(record.id)
+        // The lock has no entry for a page, and need not remember its birth.
+        let births = record.isResultPage ? [] : record.births
+        io.emit(.collected(record.id, births: births, attempts: record.attempts.map(\.token)))
     }
 
-    /// Joins what a message carries, for benchmarks: nothing is told or written until they `settle`.
-    ///
-    /// - Returns: How many deltas were news.
-    package mutating func merge(
-        _ deltas: consuming DecodedDeltas, from sender: NodeID, at now: Instant
-    ) -> Int {
-        take(deltas.deltas, from: sender, hops: nil, at: now) { _ in }.newsCount
+    /// Loses a record without a trace, for `TableMutation.readsAbsenceAsRemoval`.
+    mutating func lose(_ id: TaskID) { tasks.remove(id) }
+
+    // MARK: Before and after each event
+
+    /// Drops the records that were found on disk though they were collected.
+    mutating func dropCollectedAtStart(_ io: inout TableIO) {
+        guard !collectedAtStart.isEmpty else { return }
+        drop(collectedAtStart.compactMap { tasks[$0] }, &io)
+        collectedAtStart = []
     }
 
-    /// Takes all that was merged for written and told.
-    package mutating func settle() {
-        context.join(writes.next.dots)
-        writes.next = TableWrites.Batch()
-        writes.grown = []
-        writes.gatheredFrom = revision
-        durableRevision = revision
+    /// Tells what has grown, and gives the disk what has gathered.
+    mutating func commit(_ io: inout TableIO) {
+        tellGrown(&io)
+        writes.commit(tasks, collected: collected, revision: revision, &io)
+    }
+
+    /// Takes all changes for written and told, for benchmarks.
+    mutating func settle() {
+        grown = []
+        writes.settle(writes.next.dots, revision: revision)
+    }
+
+    /// Reports the records that have grown since the last call.
+    mutating func tellGrown(_ io: inout TableIO) {
+        guard !grown.isEmpty else { return }
+        var told: Set<TaskID> = []
+        for id in grown where told.insert(id).inserted {
+            countState(of: id)
+            io.emit(.changed(id))
+        }
+        grown = []
+    }
+
+    /// Counts a task in the state that it is in now, and no longer in the one before.
+    private mutating func countState(of id: TaskID) {
+        guard let position = tasks.position(of: id) else { return }
+        let state = tasks[position].isListed ? tasks[position].state : nil
+        let before = tasks[position].countedState
+        guard state != before else { return }
+        if let before { stateCounts[before, default: 0] -= 1 }
+        if let state { stateCounts[state, default: 0] += 1 }
+        tasks.modify(position) { $0.content.countedState = state }
     }
 
     // MARK: Start
 
-    mutating func restore(_ image: DurableImage, at now: Instant) {
+    private mutating func restore(_ image: DurableImage, at now: Instant) {
         runningTime.restore(image)
+        var context = DotSet()
         for row in image[.context] {
             do {
                 let (set, dots) = try TableRow.read(row)
@@ -335,34 +386,6 @@ extension TableReplica {
         }
         noteFolds()
         // All of it is on disk.
-        writes = TableWrites()
-        writes.gatheredFrom = revision
-        durableRevision = revision
-    }
-}
-
-extension TaskDelta {
-    /// Whether it has the submission of an array.
-    fileprivate var isArray: Bool { boxedSubmission?.content.spec.array != nil }
-
-    /// The submission's birth and all others.
-    var allBirths: [BirthDot] {
-        guard let submission = boxedSubmission?.content else { return births }
-        return [submission.birth] + births
-    }
-}
-
-/// The deltas of a message, read and not yet joined, for benchmarks.
-package struct DecodedDeltas: Sendable {
-    let deltas: TableDeltas
-    /// How many there are.
-    package var count: Int { deltas.readable.count }
-
-    /// Reads a push or a message of records; empty for others.
-    package init(table bytes: [UInt8]) {
-        switch try? TableMessage(decoding: bytes) {
-        case .push(_, _, let deltas), .records(let deltas, _, _): self.deltas = deltas
-        default: deltas = TableDeltas([])
-        }
+        writes.settle(context, revision: revision)
     }
 }

@@ -49,7 +49,7 @@ package struct PushSpan: Hashable, Sendable {
     /// All nodes but this one, which begins with its neighbours.
     package static func all(_ peers: [NodeID], around node: NodeID) -> PushSpan? {
         guard let last = peers.last, let first = peers.first else { return nil }
-        let next = peers.insertionIndex(of: node)
+        let next = peers.partitionPoint { $0 < node }
         return PushSpan(
             lower: next < peers.count ? peers[next] : first,
             upper: next > 0 ? peers[next - 1] : last)
@@ -97,23 +97,9 @@ package struct PushSpan: Hashable, Sendable {
     /// Where the peers of this span are, in cyclic order.
     private func run(in peers: [NodeID]) -> (first: Int, count: Int) {
         guard !peers.isEmpty else { return (0, 0) }
-        let first = peers.insertionIndex(of: lower)
-        var end = peers.insertionIndex(of: upper)
-        if end < peers.count, peers[end] == upper { end += 1 }
+        let first = peers.partitionPoint { $0 < lower }
+        let end = peers.partitionPoint { $0 <= upper }
         return (first, lower <= upper ? end - first : peers.count - first + end)
-    }
-}
-
-extension Array where Element: Comparable {
-    /// Where in rising order an element is, or would be.
-    fileprivate func insertionIndex(of element: Element) -> Int {
-        var low = startIndex
-        var high = endIndex
-        while low < high {
-            let middle = low + (high - low) / 2
-            if self[middle] < element { low = middle + 1 } else { high = middle }
-        }
-        return low
     }
 }
 

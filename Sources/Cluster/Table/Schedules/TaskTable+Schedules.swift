@@ -37,14 +37,13 @@ extension TaskRecord {
 }
 
 /// Writes, finds and collects the records of schedules and their runs.
-extension TableReplica {
+extension TaskTable {
     mutating func write(_ write: ScheduleWrite, at now: Instant) {
         switch write.kind {
-        case .pause(let id, let register):
-            mutate(id, at: now) { $0.boxedPause = Box(register) }
+        case .pause(let id, let register): mutate(id, at: now) { $0.boxedPause = Box(register) }
         case .run(let id, let submission):
             guard tasks[id] == nil, !isCollected(submission.birth) else { return }
-            var delta = TaskDelta(id: id, dots: [drawDot()])
+            var delta = TaskDelta(id: id, dots: [])
             delta.submission = submission
             joinOwn(delta, at: now)
         }

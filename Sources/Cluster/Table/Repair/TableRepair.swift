@@ -1,0 +1,279 @@
+import CRDT
+import Model
+
+/// Anti-entropy by contexts: what eager push lost.
+///
+/// It reads the table, and never changes it.
+struct TableRepair: Sendable {
+    /// Which of this node's changes each peer is known to have.
+    private var knowledge: [NodeID: PeerKnowledge] = [:]
+    /// What may still be under way to peers.
+    private var supplies: [NodeID: SupplyUnderWay] = [:]
+    /// When the next round begins.
+    private(set) var due: Instant
+    /// When a peer's digest was last heard without being asked for.
+    private var lastHeard: Instant?
+    /// Who was asked last whether it knows the same, and when.
+    private var asked: (peer: NodeID, at: Instant)?
+    /// When ranges are compared, whatever the contexts say.
+    private var rangesDue: Instant
+
+    init(_ configuration: TableConfiguration, at now: Instant) {
+        due = now + configuration.repairInterval
+        rangesDue = now + configuration.rangesInterval
+    }
+
+    // MARK: What peers have
+
+    /// Forgets all other peers.
+    mutating func keep(_ peers: Set<NodeID>) {
+        knowledge = knowledge.filter { peers.contains($0.key) }
+        supplies = supplies.filter { peers.contains($0.key) }
+    }
+
+    /// Forgets what peers had, and asks them at once: their disks may have been lost or gone back.
+    mutating func startOver(at now: Instant) {
+        knowledge = [:]
+        due = now
+    }
+
+    /// Up to which change one of these peers has all.
+    func bestRevision(among peers: [NodeID]) -> UInt64 {
+        peers.reduce(0) { max($0, knowledge[$1]?.revision ?? 0) }
+    }
+
+    /// All changes up to this one are on the disks of this node and of every peer in reach.
+    ///
+    /// A peer whose disk takes nothing in counts as little as a dead one: else it would hold up the
+    /// collection everywhere, until the lock has no room for another task. It hears of what was
+    /// collected when it is back, as those do.
+    func stableRevision(among peers: [NodeID], _ table: TaskTable) -> UInt64 {
+        peers.reduce(table.writes.durableRevision) { stable, peer in
+            let known = knowledge[peer] ?? PeerKnowledge()
+            return known.isStalled ? stable : min(stable, known.revision)
+        }
+    }
+
+    // MARK: Asking
+
+    /// Asks a peer whether it knows the same, unless probes tell; more often during a handover.
+    mutating func beginRound(
+        _ table: TaskTable, _ handover: inout TableHandover?, _ io: inout TableIO
+    ) {
+        let isUrgent = handover?.rest.isEmpty == false
+        let interval = isUrgent ? io.configuration.resendInterval : io.configuration.repairInterval
+        due = io.now + interval * 0.75 + io.random.duration(upTo: interval * 0.5)
+        let isHearing = lastHeard.map { io.now - $0 < io.configuration.repairInterval * 1.25 }
+        guard isUrgent || isHearing != true,
+            let peer = isUrgent ? handover?.drawAsked(&io) : io.drawPeer()
+        else { return }
+        asked = (peer, io.now)
+        io.send(.digest(table.digest), to: peer)
+        beginRangesIfDue(with: peer, table, &io)
+    }
+
+    private mutating func beginRangesIfDue(
+        with peer: NodeID, _ table: TaskTable, _ io: inout TableIO
+    ) {
+        guard rangesDue <= io.now else { return }
+        rangesDue = io.now + io.configuration.rangesInterval
+        RangeComparison(tasks: table.tasks).begin(with: peer, &io)
+    }
+
+    /// A probe has brought a peer's digest.
+    ///
+    /// The one that was probed acts when they differ; the other one learns from the answer alone. So
+    /// equal replicas say nothing to each other.
+    mutating func compared(
+        _ bytes: [UInt8], with peer: NodeID, isAnswer: Bool, _ table: TaskTable, _ io: inout TableIO
+    ) {
+        guard case .digest(let theirs)? = try? TableMessage(decoding: bytes) else { return }
+        lastHeard = io.now
+        heard(theirs.context, from: peer, table, &io)
+        guard theirs != table.digest else { return }
+        if isAnswer { asked = (peer, io.now) }
+        guard !isAnswer, !isAsking(peer, io) else { return }
+        compare(theirs, with: peer, isAsked: false, table, &io)
+        beginRangesIfDue(with: peer, table, &io)
+    }
+
+    /// A peer asks whether this node knows the same.
+    mutating func asked(
+        by peer: NodeID, _ theirs: TableDigest, _ table: TaskTable, _ io: inout TableIO
+    ) {
+        heard(theirs.context, from: peer, table, &io)
+        if !isAsking(peer, io) { compare(theirs, with: peer, isAsked: true, table, &io) }
+    }
+
+    /// A peer says which changes its disk holds.
+    mutating func heard(
+        _ theirs: UInt64, from peer: NodeID, _ table: TaskTable, _ io: inout TableIO
+    ) {
+        if theirs == table.writes.context.fingerprint {
+            knowledge[peer, default: PeerKnowledge()].agree(upTo: table.writes.durableRevision)
+        } else if knowledge[peer, default: PeerKnowledge()]
+            .differ(holding: theirs, from: table.writes.durableRevision, at: io.now)
+        {
+            io.emit(.peerStalled(peer))
+        }
+    }
+
+    /// Whether this node has asked the peer just now, and is to answer for both.
+    ///
+    /// When two ask each other at the same time, one question is enough: else all that either lacks
+    /// would travel twice.
+    private func isAsking(_ peer: NodeID, _ io: TableIO) -> Bool {
+        guard let asked, asked.peer == peer else { return false }
+        return io.now - asked.at < io.configuration.repairInterval * 0.25 && io.node < peer
+    }
+
+    // MARK: Comparing
+
+    private func compare(
+        _ theirs: TableDigest, with sender: NodeID, isAsked: Bool, _ table: TaskTable,
+        _ io: inout TableIO
+    ) {
+        let own = table.digest
+        if theirs.collected != own.collected { offer(.collected, to: sender, table, &io) }
+        guard theirs.context == own.context else { return offer(.context, to: sender, table, &io) }
+        if isAsked { io.send(.same(context: theirs.context), to: sender) }
+        // The contexts agree and the records don't: one of them claims what it does not have.
+        if theirs.collected == own.collected, theirs.records != own.records {
+            RangeComparison(tasks: table.tasks).begin(with: sender, &io)
+        }
+    }
+
+    /// Begins to compare a set with a peer's: on one page, or by buckets when it needs more.
+    private func offer(_ set: TableSet, to peer: NodeID, _ table: TaskTable, _ io: inout TableIO) {
+        let own = table.dots(of: set)
+        if own.intervalCount <= DotPage.intervalsMax {
+            sendPages(of: set, wantsReply: true, to: peer, table, &io)
+        } else {
+            io.send(.buckets(set, own.bucketFingerprints), to: peer)
+        }
+    }
+
+    /// Compares a set with a peer's by the fingerprints of their buckets.
+    mutating func compare(
+        _ theirs: [UInt64], of set: TableSet, with sender: NodeID, _ table: TaskTable,
+        _ io: inout TableIO
+    ) {
+        let own = table.dots(of: set).bucketFingerprints
+        let differing = own.indices.filter { own[$0] != theirs[$0] }
+        if set == .context {
+            for number in own.indices where own[number] == theirs[number] {
+                let bucket = DotSet.bucket(number)
+                knowledge[sender, default: PeerKnowledge()].learn(
+                    from: bucket.lower, through: bucket.upper, upTo: table.writes.durableRevision)
+            }
+        }
+        // A few at a time, beginning anywhere, so that all get their turn.
+        let first = differing.isEmpty ? 0 : Int(io.random.next() % UInt64(differing.count))
+        for number in (differing[first...] + differing[..<first])
+            .prefix(TableConfiguration.bucketsAtOnceMax)
+        {
+            let bucket = DotSet.bucket(number)
+            sendPages(
+                of: set, from: bucket.lower, through: bucket.upper, wantsReply: true, to: sender,
+                table, &io)
+        }
+    }
+
+    /// Sends a stretch of a set on as many pages as it takes, to be sent what it lacks.
+    func sendPages(
+        of set: TableSet, from lower: Dot = .first, through upper: Dot = .last, wantsReply: Bool,
+        to peer: NodeID, _ table: TaskTable, _ io: inout TableIO
+    ) {
+        let own = table.dots(of: set)
+        var next = lower
+        for _ in 0..<TableConfiguration.pagesAtOnceMax {
+            let (part, end) = own.page(
+                from: next, through: upper, intervalsMax: DotPage.intervalsMax)
+            let page = DotPage(lower: next, upper: end, set: part)
+            let message: TableMessage =
+                set == .context
+                ? .context(page, wantsReply: wantsReply) : .collected(page, wantsReply: wantsReply)
+            io.send(message, to: peer)
+            guard end < upper else { return }
+            next = end.successor
+        }
+    }
+
+    /// Sends the collected births that a page lacks.
+    func answerCollected(
+        _ page: DotPage, to sender: NodeID, _ table: TaskTable, _ io: inout TableIO
+    ) {
+        var lacking = DotSet()
+        let own = table.collected.clipped(from: page.lower, through: page.upper)
+        for (origin, interval) in own.subtracting(page.set, limit: DotPage.intervalsMax) {
+            lacking.insert(interval, of: origin)
+        }
+        guard !lacking.isEmpty else { return }
+        let answer = DotPage(lower: page.lower, upper: page.upper, set: lacking)
+        io.send(.collected(answer, wantsReply: false), to: sender)
+    }
+
+    // MARK: Supplying
+
+    /// Sends the records that a peer asks for.
+    func supply(_ peer: NodeID, with ids: [TaskID], _ table: TaskTable, _ io: inout TableIO) {
+        var supply = TableSupply()
+        for record in ids.compactMap(table.record) { _ = supply.add(record) }
+        for message in supply.messages() { io.send(message, to: peer) }
+    }
+
+    /// Sends a peer what it lacks of the dots on a page, in portions; what does not fit follows
+    /// when it asks again.
+    mutating func supply(
+        _ peer: NodeID, lacking page: DotPage, _ table: TaskTable, _ io: inout TableIO
+    ) {
+        guard supplies[peer]?.allowsAnother(after: page, at: io.now) ?? true else { return }
+        var last: Dot?
+        var supply = TableSupply()
+        var oldest = UInt64.max
+        let own = table.writes.context.clipped(from: page.lower, through: page.upper)
+        for (origin, interval) in own.subtracting(page.set, limit: TableMessage.voidsMax) {
+            var lower = interval.lowerBound
+            var isDone = false
+            // An interval may be absurdly long when a peer made it up: the work is bounded by what
+            // is known.
+            table.index.forEach(in: interval, of: origin) { sequence, id in
+                guard let record = table.tasks[id] else { return true }
+                guard supply.add(record) else { return false }
+                let dot = Dot(origin: origin, sequence: sequence)
+                oldest = min(
+                    oldest, record.takesResults ? table.foldRevisions[dot] : record.revision)
+                last = dot
+                if sequence > lower { supply.void(lower...(sequence - 1), of: origin) }
+                isDone = sequence == interval.upperBound
+                if !isDone { lower = sequence + 1 }
+                return true
+            }
+            guard !supply.isCut else { break }
+            if !isDone { supply.void(lower...interval.upperBound, of: origin) }
+        }
+        // A void may be a fold so old that its record names it no longer.
+        if supply.hasVoids, !table.parts.isEmpty { oldest = FoldRevisions.earliest }
+        if !supply.isCut {
+            let known = min(table.writes.durableRevision, oldest == .max ? .max : oldest &- 1)
+            if page.isWhole {
+                knowledge[peer, default: PeerKnowledge()].learn(upTo: known)
+            } else {
+                knowledge[peer, default: PeerKnowledge()].learn(
+                    from: page.lower, through: page.upper, upTo: known)
+            }
+        }
+        let messages = supply.messages()
+        for message in messages { io.send(message, to: peer) }
+        let sizeBytes = messages.reduce(0) { $0 + $1.count }
+        if let last, sizeBytes > SupplyUnderWay.sizeBytesMin {
+            supplies[peer, default: SupplyUnderWay()].begin(last, at: io.now)
+        }
+    }
+}
+
+extension TaskTable {
+    fileprivate func dots(of set: TableSet) -> DotSet {
+        set == .context ? writes.context : collected
+    }
+}

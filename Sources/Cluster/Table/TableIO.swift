@@ -1,0 +1,27 @@
+import Model
+
+/// What the parts of a `TableReplica` share: the time, the peers, randomness, and the way out.
+struct TableIO: Sendable {
+    let node: NodeID
+    let configuration: TableConfiguration
+    var random: SeededGenerator
+    /// The time of the present event.
+    var now: Instant
+    /// Who can be reached, in rising order.
+    var peers: [NodeID] = []
+    /// The effects of the present event, in the order in which to perform them.
+    var effects: [TableEffect] = []
+
+    mutating func emit(_ effect: TableEffect) { effects.append(effect) }
+
+    mutating func send(_ message: TableMessage, to peer: NodeID) { send(message.encoded, to: peer) }
+
+    mutating func send(_ bytes: [UInt8], to peer: NodeID) {
+        let channel: Channel =
+            bytes.count <= TableConfiguration.datagramSizeBytesMax ? .datagram : .stream
+        if configuration.mutation.isOn(.dropsOversized), channel == .stream { return }
+        emit(.send(bytes, to: peer, via: channel))
+    }
+
+    mutating func drawPeer() -> NodeID? { peers.randomElement(using: &random) }
+}
