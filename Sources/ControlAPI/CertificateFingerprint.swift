@@ -1,3 +1,5 @@
+import Model
+
 /// The SHA-256 of a certificate, by which people and clients know a node's API.
 package struct CertificateFingerprint: Hashable, Sendable, CustomStringConvertible {
     private let digits: String
@@ -5,12 +7,7 @@ package struct CertificateFingerprint: Hashable, Sendable, CustomStringConvertib
     private static let prefix = "sha256:"
 
     /// Takes the hash: 32 bytes.
-    package init(sha256 bytes: some Sequence<UInt8>) {
-        digits = bytes.map { byte in
-            let text = String(byte, radix: 16)
-            return text.count == 1 ? "0" + text : text
-        }.joined()
-    }
+    package init(sha256 bytes: some Sequence<UInt8>) { digits = bytes.hexadecimal }
 
     /// Reads `sha256:` and 64 hexadecimal digits, of either case and with colons in between as
     /// other programs write them; `nil` for anything else.

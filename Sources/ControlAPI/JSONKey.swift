@@ -1,9 +1,13 @@
-/// A key of a JSON object that is not known at compile time.
-struct JSONKey: CodingKey {
-    let stringValue: String
-    var intValue: Int? { nil }
+/// A key of a JSON object, or of another keyed container, that is not known at compile time.
+package struct JSONKey: CodingKey {
+    /// The key's name.
+    package let stringValue: String
+    /// Always `nil`: keys are names.
+    package var intValue: Int? { nil }
 
     init(_ name: String) { stringValue = name }
-    init(stringValue: String) { self.stringValue = stringValue }
-    init?(intValue: Int) { nil }
+    /// Makes a key.
+    package init(stringValue: String) { self.stringValue = stringValue }
+    /// Always fails.
+    package init?(intValue: Int) { nil }
 }

@@ -152,7 +152,7 @@ package struct CronExpression: Hashable, Sendable {
     /// The month of the minute after `time`, and how many of its matches come before that minute.
     private func position(after time: LocalMinute) -> (month: CalendarMonth, passed: Int) {
         let following = Int(time.value.clamped(to: -1...LocalMinute.values.upperBound)) + 1
-        let (day, rest) = following.quotientAndRemainder(dividingBy: CalendarMonth.minutesPerDay)
+        let (day, rest) = following.quotientAndRemainder(dividingBy: LocalMinute.perDay)
         let month = CalendarMonth(containing: day)
         let (days, today) = (days(in: month), day - month.firstDay)
         var passed = days.below(today).nonzeroBitCount * matchesPerDay

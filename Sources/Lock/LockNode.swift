@@ -78,6 +78,7 @@ package struct LockNode: Sendable {
         _ event: LockEvent, at now: Instant, emit: (LockEffect) -> Void
     ) {
         prepare(for: event, at: now, emit: emit)
+        defer { checkInvariants(at: now) }
         switch event {
         case .received(let bytes, let sender, let channel):
             incoming = (sender, channel)
@@ -194,6 +195,21 @@ package struct LockNode: Sendable {
         if isDue(departure.due) { advanceDeparture(at: now, emit: emit) }
         if isDue(recovery.due) { advanceRecovery(at: now, emit: emit) }
         writes.retryIfDue(at: now, emit: emit)
+    }
+
+    private func checkInvariants(at now: Instant) {
+        let mutation = configuration.mutation
+        invariant(
+            leadership == nil || log.engine.role == .leader,
+            "\(id) serves leases as a \(log.engine.role) in term \(log.engine.term)")
+        guard let session else {
+            return invariant(
+                !client.hasClaims || mutation.isOn(.takesLateGrants),
+                "\(id) holds claims without a session")
+        }
+        invariant(
+            session.leaseUntil > now || mutation.isOn(.trustsLateClock)
+                || mutation.isOn(.revivesLapsed), "\(id) still trusts \(session) at \(now)")
     }
 
     // MARK: State that spans components

@@ -198,11 +198,7 @@ package final class DurableStore: @unchecked Sendable {
 
     /// FNV-1a over key and value: notices rotten disks, not malice.
     static func checksum(_ key: [UInt8], _ value: [UInt8]) -> Int64 {
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in key { hash = (hash ^ UInt64(byte)) &* 0x0000_0100_0000_01B3 }
-        hash = (hash ^ 0xFF) &* 0x0000_0100_0000_01B3
-        for byte in value { hash = (hash ^ UInt64(byte)) &* 0x0000_0100_0000_01B3 }
-        return Int64(bitPattern: hash)
+        Int64(bitPattern: value.fnv1a(after: CollectionOfOne(0xFF).fnv1a(after: key.fnv1a())))
     }
 }
 

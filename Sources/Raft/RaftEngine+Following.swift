@@ -2,28 +2,19 @@ import Model
 
 /// What a leader's messages do to a follower's log. Source: paper §5.3, §7.
 extension RaftEngine {
+    /// Believes in the sender as the leader of this term.
     mutating func follow(
-        _ message: RaftFollow, restingFor rest: Duration = .zero, from sender: NodeID,
-        at now: Instant, emit: (RaftEffect) -> Void
+        _ sender: NodeID, restingFor rest: Duration = .zero, at now: Instant,
+        emit: (RaftEffect) -> Void
     ) {
         if role != .follower || leader != sender {
             becomeFollower(leader: sender, at: now, emit: emit)
         }
         resetElectionTimer(at: now, after: rest)
         leaderHeardUntil = now + rest + configuration.electionTimeout
-        switch message {
-        case .append(let previousIndex, let previousTerm, let entries, let commit, let round):
-            takeAppend(
-                previousIndex: previousIndex, previousTerm: previousTerm, entries: entries,
-                commit: commit, round: round, from: sender, emit: emit)
-        case .snapshot(let snapshot, let offset, let totalBytes, let round):
-            takeSnapshot(
-                snapshot, offset: offset, totalBytes: totalBytes, round: round, from: sender,
-                emit: emit)
-        }
     }
 
-    private mutating func takeAppend(
+    mutating func takeAppend(
         previousIndex: UInt64, previousTerm: UInt64, entries: [RaftEntry], commit: UInt64,
         round: UInt64, from sender: NodeID, emit: (RaftEffect) -> Void
     ) {
@@ -54,10 +45,7 @@ extension RaftEngine {
         // end. An entry of this term on the disk shows that the term itself is there.
         if entries.isEmpty, log.term(at: persistedIndex) == term {
             let stored = min(matched, persistedIndex)
-            emit(
-                .send(
-                    RaftMessage(term: term, .appendReply(matchIndex: stored, round: round)),
-                    to: sender))
+            send(.appendReply(matchIndex: stored, round: round), to: sender, emit: emit)
         } else {
             acknowledge(matched, round: round, to: sender, emit: emit)
         }
@@ -103,6 +91,8 @@ extension RaftEngine {
     }
 
     private mutating func truncate(from index: UInt64, emit: (RaftEffect) -> Void) {
+        invariant(
+            index > commitIndex, "\(id) cuts entry \(index), but has committed \(commitIndex)")
         log.truncate(from: index)
         storage.write.entries.removeAll { $0.index >= index }
         storage.write.truncateFrom = min(storage.write.truncateFrom ?? index, index)
@@ -112,7 +102,7 @@ extension RaftEngine {
         }
     }
 
-    private mutating func takeSnapshot(
+    mutating func takeSnapshot(
         _ snapshot: RaftSnapshot, offset: UInt64, totalBytes: UInt64, round: UInt64,
         from sender: NodeID, emit: (RaftEffect) -> Void
     ) {
@@ -138,13 +128,10 @@ extension RaftEngine {
             incomingSnapshot = incoming
         }
         guard UInt64(incoming.payload.count) == totalBytes else {
-            emit(
-                .send(
-                    RaftMessage(
-                        term: term,
-                        .snapshotReply(
-                            index: snapshot.index, receivedBytes: UInt64(incoming.payload.count),
-                            round: round)), to: sender))
+            send(
+                .snapshotReply(
+                    index: snapshot.index, receivedBytes: UInt64(incoming.payload.count),
+                    round: round), to: sender, emit: emit)
             return
         }
         var whole = snapshot
@@ -179,12 +166,4 @@ extension RaftEngine {
         emit(.applied(upTo: snapshot.index))
         acknowledge(snapshot.index, round: round, to: sender, emit: emit)
     }
-}
-
-/// What a follower takes from a leader.
-enum RaftFollow {
-    case append(
-        previousIndex: UInt64, previousTerm: UInt64, entries: [RaftEntry], commit: UInt64,
-        round: UInt64)
-    case snapshot(RaftSnapshot, offset: UInt64, totalBytes: UInt64, round: UInt64)
 }

@@ -33,7 +33,5 @@ extension RaftEngine {
 
 extension RaftEntry {
     /// FNV-1a over the encoding.
-    var print: UInt64 {
-        encoded.reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x0000_0100_0000_01B3 }
-    }
+    var print: UInt64 { encoded.fnv1a() }
 }

@@ -224,6 +224,6 @@ extension RaftEngine {
             leading?.progress[target]?.matchIndex == log.lastIndex
                 || configuration.mutation.isOn(.transfersTooEarly)
         else { return }
-        emit(.send(RaftMessage(term: term, .timeoutNow), to: target))
+        send(.timeoutNow, to: target, emit: emit)
     }
 }

@@ -48,18 +48,17 @@ extension RaftEngine {
         case .append(
             let previousIndex, let previousTerm, let entries, let commit, let round, let rest):
             guard role != .leader else { return }  // two leaders of a term: a peer's fault
-            follow(
-                .append(
-                    previousIndex: previousIndex, previousTerm: previousTerm, entries: entries,
-                    commit: commit, round: round), restingFor: rest, from: sender, at: now,
-                emit: emit)
+            follow(sender, restingFor: rest, at: now, emit: emit)
+            takeAppend(
+                previousIndex: previousIndex, previousTerm: previousTerm, entries: entries,
+                commit: commit, round: round, from: sender, emit: emit)
         case .snapshot(
             let index, let term, let members, let offset, let total, let chunk, let round):
             guard role != .leader else { return }
             let part = RaftSnapshot(index: index, term: term, members: members, payload: chunk)
-            follow(
-                .snapshot(part, offset: offset, totalBytes: total, round: round), from: sender,
-                at: now, emit: emit)
+            follow(sender, at: now, emit: emit)
+            takeSnapshot(
+                part, offset: offset, totalBytes: total, round: round, from: sender, emit: emit)
         case .appendReply(let matchIndex, let round):
             appended(by: sender, upTo: matchIndex, round: round, at: now, emit: emit)
         case .appendReject(let previousIndex, let hintIndex, let round):
@@ -84,21 +83,15 @@ extension RaftEngine {
     ) {
         switch message.content {
         case .append(let previousIndex, _, _, _, let round, _):
-            emit(
-                .send(
-                    RaftMessage(
-                        term: term,
-                        .appendReject(
-                            previousIndex: previousIndex, hintIndex: log.lastIndex, round: round)),
-                    to: sender))
+            send(
+                .appendReject(previousIndex: previousIndex, hintIndex: log.lastIndex, round: round),
+                to: sender, emit: emit)
         case .snapshot(let index, _, _, _, _, _, let round):
-            emit(
-                .send(
-                    RaftMessage(
-                        term: term, .snapshotReply(index: index, receivedBytes: 0, round: round)),
-                    to: sender))
+            send(
+                .snapshotReply(index: index, receivedBytes: 0, round: round), to: sender, emit: emit
+            )
         case .voteRequest:
-            emit(.send(RaftMessage(term: term, .voteReply(isGranted: false)), to: sender))
+            send(.voteReply(isGranted: false), to: sender, emit: emit)
         default:
             break
         }

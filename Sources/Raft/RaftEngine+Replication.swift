@@ -18,6 +18,9 @@ extension RaftEngine {
         to peer: NodeID, isHeartbeat: Bool, emit: (RaftEffect) -> Void
     ) {
         guard var progress = leading?.progress[peer], let round = leading?.round else { return }
+        invariant(
+            progress.matchIndex < progress.nextIndex && progress.nextIndex <= lastIndex + 1,
+            "match < next <= last + 1: \(peer) has \(progress), and the log ends at \(lastIndex)")
         guard progress.nextIndex > log.snapshot.index,
             log.term(at: progress.nextIndex - 1) != nil
         else {
@@ -39,14 +42,11 @@ extension RaftEngine {
         guard isHeartbeat || !entries.isEmpty else { return }
         // Who gets something expects more of it.
         if !entries.isEmpty { leading?.rest = .zero }
-        emit(
-            .send(
-                RaftMessage(
-                    term: term,
-                    .append(
-                        previousIndex: progress.nextIndex - 1, previousTerm: previous,
-                        entries: entries, commit: commitIndex, round: round,
-                        rest: progress.isSilent ? .zero : leading?.rest ?? .zero)), to: peer))
+        send(
+            .append(
+                previousIndex: progress.nextIndex - 1, previousTerm: previous, entries: entries,
+                commit: commitIndex, round: round,
+                rest: progress.isSilent ? .zero : leading?.rest ?? .zero), to: peer, emit: emit)
         if !entries.isEmpty {
             progress.inflight.append(progress.nextIndex - 1 + UInt64(entries.count))
             if !progress.isProbing { progress.nextIndex += UInt64(entries.count) }
@@ -56,13 +56,10 @@ extension RaftEngine {
 
     /// Asks a member that lacks the whole log whether it is there, and what it has got.
     private func sendHeartbeat(to peer: NodeID, round: UInt64, emit: (RaftEffect) -> Void) {
-        emit(
-            .send(
-                RaftMessage(
-                    term: term,
-                    .append(
-                        previousIndex: log.snapshot.index, previousTerm: log.snapshot.term,
-                        entries: [], commit: commitIndex, round: round)), to: peer))
+        send(
+            .append(
+                previousIndex: log.snapshot.index, previousTerm: log.snapshot.term, entries: [],
+                commit: commitIndex, round: round), to: peer, emit: emit)
     }
 
     /// Sends the part of the snapshot that begins there; the next one waits for its answer.
@@ -75,14 +72,11 @@ extension RaftEngine {
         leading?.rest = .zero
         let begin = min(Int(offset), snapshot.payload.count)
         let end = min(begin + configuration.chunkSizeBytes, snapshot.payload.count)
-        emit(
-            .send(
-                RaftMessage(
-                    term: term,
-                    .snapshot(
-                        index: snapshot.index, term: snapshot.term, members: snapshot.members,
-                        offset: UInt64(begin), totalBytes: UInt64(snapshot.payload.count),
-                        chunk: Array(snapshot.payload[begin..<end]), round: round)), to: peer))
+        send(
+            .snapshot(
+                index: snapshot.index, term: snapshot.term, members: snapshot.members,
+                offset: UInt64(begin), totalBytes: UInt64(snapshot.payload.count),
+                chunk: Array(snapshot.payload[begin..<end]), round: round), to: peer, emit: emit)
     }
 
     // MARK: The leader hears

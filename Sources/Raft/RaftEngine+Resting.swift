@@ -52,7 +52,7 @@ extension RaftEngine {
     /// voters hear of it, so that they do the same, and can elect another one in time.
     mutating func doubtLeader(at now: Instant, emit: (RaftEffect) -> Void) {
         guard expectLeaderSoon(at: now) else { return }
-        for peer in voterPeers { emit(.send(RaftMessage(term: term, .leaderMissed), to: peer)) }
+        for peer in voterPeers { send(.leaderMissed, to: peer, emit: emit) }
     }
 
     /// A voter misses the leader.
@@ -69,7 +69,7 @@ extension RaftEngine {
             }
             sendAppend(to: voter, isHeartbeat: true, emit: emit)
         } else if let leader, expectLeaderSoon(at: now) {
-            emit(.send(RaftMessage(term: term, .leaderMissed), to: leader))
+            send(.leaderMissed, to: leader, emit: emit)
         }
     }
 

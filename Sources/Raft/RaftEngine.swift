@@ -100,6 +100,7 @@ package struct RaftEngine: Sendable {
     package mutating func handle(
         _ event: RaftEvent, at now: Instant, emit: (RaftEffect) -> Void
     ) {
+        let before = marks
         switch event {
         case .received(let message, let sender):
             receive(message, from: sender, at: now, emit: emit)
@@ -123,6 +124,7 @@ package struct RaftEngine: Sendable {
             deadlineReached(at: now, emit: emit)
         }
         scheduleHeartbeat(at: now)
+        checkInvariants(since: before)
         storage.flush(emit: emit)
     }
 
@@ -161,6 +163,11 @@ package struct RaftEngine: Sendable {
             index: index, term: term, members: log.members(at: index), payload: payload)
         log.compact(into: snapshot)
         storage.write.snapshot = snapshot
+    }
+
+    /// Sends a message of the current term without waiting for the disk.
+    func send(_ content: RaftMessage.Content, to peer: NodeID, emit: (RaftEffect) -> Void) {
+        emit(.send(RaftMessage(term: term, content), to: peer))
     }
 
     /// Waits for a leader from now on, or from the end of its rest on.

@@ -87,7 +87,7 @@ struct RaftLog {
 
     /// Removes the entries from `index` on; the snapshot stays.
     mutating func truncate(from index: UInt64) {
-        precondition(index > snapshot.index, "a snapshot covers committed entries")
+        invariant(index > snapshot.index, "entry \(index) is cut from snapshot \(snapshot.index)")
         guard index <= lastIndex else { return }
         entries.removeSubrange(Int(index - firstIndex)...)
         endsBytes.removeSubrange(Int(index - firstIndex)...)
@@ -95,7 +95,8 @@ struct RaftLog {
 
     /// Lets a snapshot stand for the entries up to its index.
     mutating func compact(into newer: RaftSnapshot) {
-        precondition(newer.index >= snapshot.index, "compaction never goes back")
+        invariant(
+            newer.index >= snapshot.index, "snapshot \(newer.index) follows \(snapshot.index)")
         let dropped = Int(min(newer.index, lastIndex) - snapshot.index)
         if dropped > 0 { compactedSizeBytes = endsBytes[dropped - 1] }
         entries = Array(entries[dropped...])

@@ -121,12 +121,7 @@ package struct RunnerConfiguration: Sendable {
         "\(Files.realPath(dataDirectory))/run/\(hash(ImageCatalog.bootID))"
     }
 
-    private static func hash(_ text: String) -> String {
-        let hash = text.utf8.reduce(0xCBF2_9CE4_8422_2325 as UInt64) { hash, byte in
-            (hash ^ UInt64(byte)) &* 0x0000_0100_0000_01B3
-        }
-        return String(hash, radix: 16)
-    }
+    private static func hash(_ text: String) -> String { String(text.utf8.fnv1a(), radix: 16) }
 
     /// The name of the node's control group; for root's node that of its directory below `/run`, too.
     var groupName: String {

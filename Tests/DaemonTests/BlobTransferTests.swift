@@ -179,12 +179,16 @@ import Testing
     @Test func `one transfer more than may wait is refused`() async throws {
         var limits = BlobLimits()
         (limits.transfersMax, limits.waitingMax) = (1, 0)
-        let pool = BlobConnectionPool(limits: limits)
-        try await pool.takeTurn()
-        let error = await #expect(throws: BlobTransferError.self) { try await pool.takeTurn() }
-        #expect(error?.isBusy == true)
-        await pool.endTurn()
-        try await pool.takeTurn()
+        try await BlobNode.run(limits: limits) { nodes in
+            let (client, peer) = (try #require(nodes[1].transport.blobs?.client), nodes[0].peer)
+            try await client.withConnection(to: peer.address, of: peer.node) { _ in
+                let error = await #expect(throws: BlobTransferError.self) {
+                    try await client.withConnection(to: peer.address, of: peer.node) { _ in }
+                }
+                #expect(error?.isBusy == true)
+            }
+            try await client.withConnection(to: peer.address, of: peer.node) { _ in }
+        }
     }
 
     @Test func `a blob connection keeps its place among the handshakes until its own ends`()

@@ -7,6 +7,7 @@ import Model
 import NIOCore
 import NIOHTTP1
 import NIOPosix
+import NodeIO
 import Testing
 
 @testable import Daemon
@@ -132,7 +133,8 @@ import Testing
     }
 
     @Test func `slots go to waiters, whose number and wait are bounded`() async throws {
-        let slots = TransferSlots(count: 1, waitersMax: 1, waitMax: .seconds(600))
+        let busy = Refusal(.overloaded, "busy")
+        let slots = TransferSlots(count: 1, waitersMax: 1, waitMax: .seconds(600), refusal: busy)
         var held: TransferSlots.Slot? = try await slots.take()
         async let next = slots.take()
         while slots.waiterCount == 0 { try await Task.sleep(for: .milliseconds(1)) }
@@ -140,7 +142,7 @@ import Testing
         withExtendedLifetime(held) {}
         held = nil
         _ = try await next
-        let none = TransferSlots(count: 0, waitersMax: 1, waitMax: .milliseconds(1))
+        let none = TransferSlots(count: 0, waitersMax: 1, waitMax: .milliseconds(1), refusal: busy)
         await #expect(throws: Refusal.self) { try await none.take() }
         #expect(none.waiterCount == 0)
     }

@@ -1,11 +1,12 @@
 import ArgumentParser
+import Secrets
 import Testing
 
 @testable import Daemon
 
 @Suite struct StartArgumentsTests {
     private static let flags = ["api-insecure-loopback", "allow-host-network", "no-tasks"]
-    private static let options = DaemonSettings.known.union(["config"]).sorted()
+    private static let options = DaemonOptionTable.flags.map(\.name)
 
     private func parse(_ words: [String]) throws -> StartArguments? {
         let command = try DaemonCommand.parseAsRoot(words)
@@ -32,11 +33,21 @@ import Testing
     }
 
     @Test func `repeatable options keep all values in order`() throws {
-        for option in DaemonSettings.repeatable.union(["config"]) {
+        for option in ["config", "label", "allow-volume", "allow-cap", "resource", "cdi-dir"] {
             let name = "--\(option)"
             #expect(
                 try parse(["join", name, "2", "a", name, "1", "b", name, "2"])
                     == StartArguments(given: [option: ["2", "1", "2"]], seeds: ["a", "b"]))
+        }
+    }
+
+    @Test func `every option but config is also a variable and a key of the file`() throws {
+        for option in Self.options {
+            let variable = "MAGPIE_" + option.uppercased().replacing("-", with: "_")
+            let file = try TextFile(bytes: Array("\(option) = x".utf8))
+            let expected = option == "config" ? nil : [option: ["x"]]
+            #expect(DaemonSettings.environment([variable: "x"]) == expected ?? [:])
+            #expect((try? DaemonSettings.parse(file, path: "f")) == expected)
         }
     }
 

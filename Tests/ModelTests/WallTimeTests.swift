@@ -20,6 +20,21 @@ import Testing
         }
     }
 
+    @Test func `each month begins where the last one ends, also before the year 1`() {
+        var month = CalendarMonth(year: -401, number: 1)
+        while month.year < 2_401 {
+            let isLeap = month.year % 4 == 0 && (month.year % 100 != 0 || month.year % 400 == 0)
+            let dayCounts = [31, isLeap ? 29 : 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
+            #expect(month.dayCount == dayCounts[month.number - 1])
+            for same in [CalendarMonth(containing: month.firstDay), month.next.previous] {
+                #expect((same.year, same.number) == (month.year, month.number))
+            }
+            month = month.next
+        }
+        let first = CalendarMonth(year: 1970, number: 1)
+        #expect((first.day(1), first.firstWeekday, first.previous.firstWeekday) == (0, 4, 1))
+    }
+
     @Test func `any two times have a difference`() {
         let (first, last) = (WallTime(milliseconds: .min), WallTime(milliseconds: .max))
         #expect(last - first > .milliseconds(Int64.max))

@@ -102,14 +102,14 @@ final class BlobStoreFixture: Sendable {
     }
 
     /// Sends and commits a tree; returns the record that the store has reported.
-    @discardableResult func upload(_ sample: SampleTree) async throws -> TreeRecord {
+    @discardableResult func upload(_ sample: SampleTree) async throws -> StoredTree {
         try await send(sample)
         try await store.commit(sample.tree)
         return try record(of: sample)
     }
 
     /// Stores a tree as the runner does.
-    @discardableResult func storeOutputs(_ sample: SampleTree) async throws -> TreeRecord {
+    @discardableResult func storeOutputs(_ sample: SampleTree) async throws -> StoredTree {
         let (blobs, tree) = (sample.blobs, sample.tree)
         try await store.perform { [store] () throws(BlobError) in
             let writer = store.writer(for: .outputs)
@@ -128,7 +128,7 @@ final class BlobStoreFixture: Sendable {
         return true
     }
 
-    private func record(of sample: SampleTree) throws -> TreeRecord {
+    private func record(of sample: SampleTree) throws -> StoredTree {
         let records = events.compactMap { if case .stored(let record) = $0 { record } else { nil } }
         return try #require(records.last { $0.digest == sample.digest })
     }

@@ -19,7 +19,7 @@ import Testing
         #expect(await first.usedBytes() == sample.diskBytes)
 
         let second = try await BlobStoreFixture(in: folder.path)
-        let record = TreeRecord(digest: sample.digest, diskBytes: sample.diskBytes, serial: 0)
+        let record = StoredTree(digest: sample.digest, diskBytes: sample.diskBytes, serial: 0)
         #expect(second.events.first == .inventory([record]))
         #expect(await second.usedBytes() == sample.diskBytes)
         #expect(await second.isWhole(sample))

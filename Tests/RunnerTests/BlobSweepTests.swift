@@ -21,7 +21,7 @@ import Testing
     {
         let content = try SampleTree.random(100_000)
         let samples = try ["a", "b", "c"].map { try SampleTree([$0: content]) }
-        var records: [TreeRecord] = []
+        var records: [StoredTree] = []
         for sample in samples { records.append(try await fixture.storeOutputs(sample)) }
         let renewed = try await fixture.storeOutputs(samples[2])
         // The first drop counts all references, and the second one uses the counts.
@@ -40,7 +40,7 @@ import Testing
 
     @Test func `later drops read no other tree's manifest`() async throws {
         let samples = try (1...3).map { _ in try SampleTree() }
-        var records: [TreeRecord] = []
+        var records: [StoredTree] = []
         for sample in samples { records.append(try await fixture.storeOutputs(sample)) }
         store.drop([records[0]])
         await fixture.settle()

@@ -138,9 +138,7 @@ package struct ImageCatalog: Hashable, Sendable {
 
     /// FNV-1a over the canonical bytes, then SplitMix64's finaliser.
     private static func hash(_ bytes: [UInt8]) -> UInt64 {
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in bytes { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
-        var generator = SeededGenerator(seed: hash)
+        var generator = SeededGenerator(seed: bytes.fnv1a())
         return generator.next()
     }
 }

@@ -22,23 +22,6 @@ package struct BlobPeer: Hashable, Sendable {
     }
 }
 
-/// A file tree whose blobs are all on this node's disk.
-package struct StoredTree: Hashable, Sendable {
-    /// The tree's root.
-    package var digest: BlobDigest
-    /// The disk space of its blobs, some of which other trees may share.
-    package var diskBytes: UInt64
-    /// Changes each time the tree is stored again; see `BlobCommand.drop`.
-    package var serial: UInt64
-
-    /// Describes a stored tree.
-    package init(digest: BlobDigest, diskBytes: UInt64, serial: UInt64) {
-        self.digest = digest
-        self.diskBytes = diskBytes
-        self.serial = serial
-    }
-}
-
 /// Names one snapshot of a running task's files; drawn by the core.
 package struct SnapshotID: Hashable, Sendable {
     /// The number.

@@ -16,10 +16,11 @@ struct WrittenTime {
         }
         let date = parts[0].split(separator: "-", omittingEmptySubsequences: false)
         guard date.count == 3, let year = Self.number(date[0], 4, 1...9_999),
-            let month = Self.number(date[1], 2, 1...12),
-            let day = Self.number(date[2], 2, 1...Self.daysIn(month, of: year))
+            let number = Self.number(date[1], 2, 1...12)
         else { return nil }
-        midnight = Self.days(year: year, month: month, day: day) * 86_400_000
+        let month = CalendarMonth(year: Int(year), number: Int(number))
+        guard let day = Self.number(date[2], 2, 1...Int64(month.dayCount)) else { return nil }
+        midnight = Int64(month.day(Int(day))) * 86_400_000
         guard parts.count == 2 else { return }
         let clock = parts[1].prefix { $0.isNumber || $0 == ":" || $0 == "." || $0 == "," }
         let zone = parts[1].dropFirst(clock.count).drop { $0 == " " }
@@ -78,25 +79,5 @@ struct WrittenTime {
             let value = Int64(text), range.contains(value)
         else { return nil }
         return value
-    }
-
-    private static func daysIn(_ month: Int64, of year: Int64) -> Int64 {
-        switch month {
-        case 4, 6, 9, 11: 30
-        case 2: year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) ? 29 : 28
-        default: 31
-        }
-    }
-
-    /// Days since 1970-01-01 in the Gregorian calendar.
-    ///
-    /// Source: Hinnant, "chrono-Compatible Low-Level Date Algorithms", `days_from_civil`.
-    private static func days(year: Int64, month: Int64, day: Int64) -> Int64 {
-        let y = month <= 2 ? year - 1 : year
-        let era = y / 400
-        let yearOfEra = y - era * 400
-        let dayOfYear = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1
-        return era * 146_097 + yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 + dayOfYear
-            - 719_468
     }
 }

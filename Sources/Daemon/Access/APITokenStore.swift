@@ -74,7 +74,7 @@ struct APITokenStore: Codable, Hashable, Sendable {
             records.remove(at: spent)
         }
         guard records.count < APITokenStore.recordsMax else { throw .full }
-        let text = APITokenStore.prefix + APITokenStore.hexadecimal(secret)
+        let text = APITokenStore.prefix + secret.hexadecimal
         let hash = APITokenStore.hash(of: text)
         let record = APITokenRecord(
             name: name ?? String(hash.prefix(APITokenStore.idCount)), role: role, hash: hash,
@@ -110,13 +110,6 @@ struct APITokenStore: Codable, Hashable, Sendable {
     }
 
     private static func hash(of text: String) -> String {
-        hexadecimal(Hash.blake2b(Array("magpie-api-token-1".utf8) + Array(text.utf8)))
-    }
-
-    private static func hexadecimal(_ bytes: [UInt8]) -> String {
-        bytes.map { byte in
-            let text = String(byte, radix: 16)
-            return text.count == 1 ? "0" + text : text
-        }.joined()
+        Hash.blake2b(Array("magpie-api-token-1".utf8) + Array(text.utf8)).hexadecimal
     }
 }

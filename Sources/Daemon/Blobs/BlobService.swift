@@ -69,7 +69,7 @@ final class BlobService: Sendable {
                 report(.blobs(.fetched(root, result)))
             }
         case .drop(let trees):
-            store.drop(trees.map(TreeRecord.init))
+            store.drop(trees)
         case .storeOutputs(let id, let files):
             guard let runner else {
                 let outputs = AttemptOutputs(failure: files.map { _ in BlobService.noRunner })
@@ -163,23 +163,11 @@ final class BlobService: Sendable {
 extension BlobEvent {
     fileprivate init(_ event: BlobStoreEvent, budgetBytes: UInt64) {
         switch event {
-        case .inventory(let records): self = .inventory(records.map(StoredTree.init))
-        case .stored(let record): self = .stored(StoredTree(record))
+        case .inventory(let trees): self = .inventory(trees)
+        case .stored(let tree): self = .stored(tree)
         case .lost(let trees): self = .lost(trees)
         case .usage(let usedBytes): self = .usage(usedBytes: usedBytes, budgetBytes: budgetBytes)
         }
-    }
-}
-
-extension StoredTree {
-    fileprivate init(_ record: TreeRecord) {
-        self.init(digest: record.digest, diskBytes: record.diskBytes, serial: record.serial)
-    }
-}
-
-extension TreeRecord {
-    fileprivate init(_ tree: StoredTree) {
-        self.init(digest: tree.digest, diskBytes: tree.diskBytes, serial: tree.serial)
     }
 }
 

@@ -61,9 +61,8 @@ struct DoctorCommand: AsyncParsableCommand {
         if findings.contains(where: { $0.level == .error }) { throw ExitCode(1) }
     }
 
-    private func deviceFindings(_ variables: [String: [String]]) throws -> [Doctor.Finding] {
-        let given = ["resource": resources.resource, "cdi-dir": resources.cdiDir]
-        let settings = try ResourceSettings(variables.merging(given.filter { !$1.isEmpty }) { $1 })
+    private func deviceFindings(_ variables: OptionTexts) throws -> [Doctor.Finding] {
+        let settings = try ResourceSettings(variables.merging(resources.given) { $1 })
         let catalog = settings.readCatalog()
         return Doctor.examine(
             catalog, in: settings.cdiFolders, counts: settings.counts,

@@ -43,37 +43,21 @@ struct JoinCommand: AsyncParsableCommand {
               daemon join --token-file ./token 10.0.0.1 10.0.0.2:7946
             """)
 
-    @OptionGroup var options: DaemonOptions
-
-    @Option(
-        help: ArgumentHelp(
-            "Read the join token from a file or pipe. Only its owner may have access to it.",
-            valueName: "file"),
-        completion: .file())
-    var tokenFile: String?
-
-    @Option(help: "Join token. Other local users can briefly see it; prefer --token-file.")
-    var token: String?
+    @OptionGroup var options: JoinOptions
 
     @Argument(
         help: ArgumentHelp(
             "Member to contact, as HOST[:PORT] (default port: 7946).", valueName: "seed"))
     var seeds: [String]
 
-    var arguments: StartArguments {
-        var given = options.given
-        given["token"] = token.map { [$0] }
-        given["token-file"] = tokenFile.map { [$0] }
-        return StartArguments(given: given, seeds: seeds)
-    }
+    var arguments: StartArguments { StartArguments(given: options.given, seeds: seeds) }
 
     func run() async throws { try await arguments.run() }
 }
 
 /// The parsed command line of `daemon start` or `daemon join`.
 struct StartArguments: Equatable {
-    /// The values by option name; flags have the value `true`.
-    var given: [String: [String]]
+    var given: OptionTexts
     /// The members to contact; `nil` for `start`.
     var seeds: [String]?
 

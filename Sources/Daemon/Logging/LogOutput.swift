@@ -10,13 +10,6 @@ struct LogOutput: Sendable {
     enum Format: String, Sendable {
         case text
         case json
-
-        init(option text: String) throws {
-            guard let format = Format(rawValue: text.lowercased()) else {
-                throw StartFailure("--log-format \(text): expected text or json")
-            }
-            self = format
-        }
     }
 
     let format: Format
@@ -47,23 +40,23 @@ struct LogOutput: Sendable {
 extension LogOutput {
     /// Reads the options that were given, the environment and the configuration files, and ignores
     /// whatever is wrong with them.
-    init(guessingFrom given: [String: [String]]) {
+    init(guessingFrom given: OptionTexts) {
         let environment = ProcessInfo.processInfo.environment
-        var values: [String: [String]] = [:]
+        var values: OptionTexts = [:]
         for path in given["config"] ?? environment["MAGPIE_CONFIG"].map({ [$0] }) ?? [] {
             values.merge(DaemonSettings.validSettings(inFile: path)) { $1 }
         }
         values.merge(DaemonSettings.environment(environment)) { $1 }
         values.merge(given) { $1 }
         self.init(
-            format: (try? Format(option: values["log-format"]?.last ?? "")) ?? .text,
+            format: (try? DaemonOptionTable.all.logFormat.read(values)) ?? .text,
             node: values["name"]?.last ?? ProcessInfo.processInfo.hostName)
     }
 
     /// The same for a command line that can't be parsed; `nil` unless it is `start` or `join`.
     init?(guessingFromArguments arguments: [String]) {
         guard arguments.first == "start" || arguments.first == "join" else { return nil }
-        var given: [String: [String]] = [:]
+        var given: OptionTexts = [:]
         for (word, next) in zip(arguments, arguments.dropFirst() + [""]) where word.hasPrefix("--")
         {
             let (option, value) = word.keyAndValue ?? (word, next)

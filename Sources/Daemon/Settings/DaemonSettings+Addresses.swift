@@ -69,21 +69,20 @@ extension DaemonSettings {
         var next = list
         while let entry = next?.pointee {
             next = entry.ai_next
-            guard let address = entry.ai_addr else { continue }
-            switch entry.ai_family {
-            case AF_INET:
-                address.withMemoryRebound(to: sockaddr_in.self, capacity: 1) { pointer in
-                    found.append(withUnsafeBytes(of: pointer.pointee.sin_addr) { Array($0) })
-                }
-            case AF_INET6:
-                address.withMemoryRebound(to: sockaddr_in6.self, capacity: 1) { pointer in
-                    found.append(withUnsafeBytes(of: pointer.pointee.sin6_addr) { Array($0) })
-                }
-            default: break
-            }
+            if let address = entry.ai_addr, let ip = ip(in: address) { found.append(ip) }
         }
         let old = found.filter { $0.count == 4 }
         return old.isEmpty ? found : old
+    }
+
+    /// The IP address in a socket address; `nil` for one of another family.
+    private static func ip(in address: UnsafeRawPointer) -> [UInt8]? {
+        switch Int32(address.load(as: sa_family_t.self)) {
+        case AF_INET: withUnsafeBytes(of: address.load(as: sockaddr_in.self).sin_addr, Array.init)
+        case AF_INET6:
+            withUnsafeBytes(of: address.load(as: sockaddr_in6.self).sin6_addr, Array.init)
+        default: nil
+        }
     }
 }
 
@@ -105,56 +104,34 @@ extension DaemonSettings {
 
     /// Whether this machine has an address at this moment.
     static func isOwn(_ ip: [UInt8]) -> Bool {
-        let host = PeerAddress(ip: ip, port: 0).host
-        guard let address = try? SocketAddress(ipAddress: host, port: 0) else { return false }
-        return address.withSockAddr { pointer, sizeBytes in
-            let family = Int32(pointer.pointee.sa_family)
-            let descriptor = socket(family, Int32(SOCK_DGRAM.rawValue), 0)
-            guard descriptor >= 0 else { return false }
-            defer { close(descriptor) }
-            return Glibc.bind(descriptor, pointer, socklen_t(sizeBytes)) == 0
-        }
+        withSocket(for: ip, port: 0) { Glibc.bind($0, $1, $2) == 0 } ?? false
     }
 
     /// The address that packets towards another one would carry; `nil` when none leads there.
     static func source(towards ip: [UInt8]) -> [UInt8]? {
         // Any port but 0; no packet goes there.
-        let port = in_port_t(9).bigEndian
-        if ip.count == 4 {
-            var target = sockaddr_in()
-            target.sin_family = sa_family_t(AF_INET)
-            target.sin_port = port
-            withUnsafeMutableBytes(of: &target.sin_addr) { $0.copyBytes(from: ip) }
-            return source(towards: target, family: AF_INET).map { own in
-                withUnsafeBytes(of: own.sin_addr) { Array($0) }
+        withSocket(for: ip, port: 9) { descriptor, target, sizeBytes in
+            guard connect(descriptor, target, sizeBytes) == 0 else { return nil }
+            var (own, sizeBytes) = (sockaddr_storage(), sizeBytes)
+            return withUnsafeMutablePointer(to: &own) {
+                $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                    getsockname(descriptor, $0, &sizeBytes) == 0 ? Self.ip(in: $0) : nil
+                }
             }
-        }
-        var target = sockaddr_in6()
-        target.sin6_family = sa_family_t(AF_INET6)
-        target.sin6_port = port
-        withUnsafeMutableBytes(of: &target.sin6_addr) { $0.copyBytes(from: ip) }
-        return source(towards: target, family: AF_INET6).map { own in
-            withUnsafeBytes(of: own.sin6_addr) { Array($0) }
         }
     }
 
-    private static func source<Address>(towards target: Address, family: Int32) -> Address? {
-        let descriptor = socket(family, Int32(SOCK_DGRAM.rawValue), 0)
-        guard descriptor >= 0 else { return nil }
-        defer { close(descriptor) }
-        var own = target
-        var size = socklen_t(MemoryLayout<Address>.size)
-        let isKnown = withUnsafePointer(to: target) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                connect(descriptor, $0, size) == 0
-            }
+    /// Runs `body` with a new datagram socket of an address's family, and that address.
+    private static func withSocket<Value>(
+        for ip: [UInt8], port: Int, _ body: (Int32, UnsafePointer<sockaddr>, socklen_t) -> Value?
+    ) -> Value? {
+        let host = PeerAddress(ip: ip, port: 0).host
+        guard let address = try? SocketAddress(ipAddress: host, port: port) else { return nil }
+        return address.withSockAddr { pointer, sizeBytes in
+            let descriptor = socket(Int32(pointer.pointee.sa_family), Int32(SOCK_DGRAM.rawValue), 0)
+            guard descriptor >= 0 else { return nil }
+            defer { close(descriptor) }
+            return body(descriptor, pointer, socklen_t(sizeBytes))
         }
-        guard isKnown else { return nil }
-        let isRead = withUnsafeMutablePointer(to: &own) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                getsockname(descriptor, $0, &size) == 0
-            }
-        }
-        return isRead ? own : nil
     }
 }

@@ -5,14 +5,19 @@ import Secrets
 
 /// Reads options from the environment and from the configuration file.
 extension DaemonSettings {
+    /// The options that a variable or a file can hold: all but the one that names the files.
+    private static func flag(named name: String) -> DaemonFlag? {
+        DaemonOptionTable.flags.first { $0.name == name && name != "config" }
+    }
+
     /// The options that variables `MAGPIE_…` hold; an empty one counts as absent.
-    static func environment(_ variables: [String: String]) -> [String: [String]] {
-        var values: [String: [String]] = [:]
+    static func environment(_ variables: [String: String]) -> OptionTexts {
+        var values: OptionTexts = [:]
         for (key, value) in variables where key.hasPrefix("MAGPIE_") && !value.isEmpty {
             let option = key.dropFirst(7).lowercased().replacing("_", with: "-")
-            guard known.contains(option) else { continue }
+            guard let flag = flag(named: option) else { continue }
             values[option] =
-                repeatable.contains(option)
+                flag.form == .repeatable
                 ? value.fields(separatedBy: ",").map(TextFile.trimmed).filter { !$0.isEmpty }
                 : [value]
         }
@@ -20,13 +25,13 @@ extension DaemonSettings {
     }
 
     /// The options in several configuration files, read in order as if they were one.
-    static func files(_ paths: [String]) throws -> [String: [String]] {
+    static func files(_ paths: [String]) throws -> OptionTexts {
         guard !paths.isEmpty else { return try file(nil) }
         return try paths.reduce(into: [:]) { $0.merge(try file($1), uniquingKeysWith: +) }
     }
 
     /// The options in a configuration file, by default in the one that `MAGPIE_CONFIG` names.
-    static func file(_ path: String?) throws -> [String: [String]] {
+    static func file(_ path: String?) throws -> OptionTexts {
         let named = ProcessInfo.processInfo.environment["MAGPIE_CONFIG"]
         guard let path = path ?? (named == "" ? nil : named) else { return [:] }
         let file: TextFile
@@ -44,8 +49,8 @@ extension DaemonSettings {
         return values
     }
 
-    static func parse(_ file: TextFile, path: String) throws -> [String: [String]] {
-        var values: [String: [String]] = [:]
+    static func parse(_ file: TextFile, path: String) throws -> OptionTexts {
+        var values: OptionTexts = [:]
         for line in file.lines where !line.isBlankOrComment {
             let (option, value) = try setting(in: line, at: "\(path), line \(line.number)")
             values[option, default: []].append(value)
@@ -54,7 +59,7 @@ extension DaemonSettings {
     }
 
     /// The options on those lines of a file that have no error; none for a pipe, which reads only once.
-    static func validSettings(inFile path: String) -> [String: [String]] {
+    static func validSettings(inFile path: String) -> OptionTexts {
         let target = URL(filePath: path).resolvingSymlinksInPath()
         guard (try? target.resourceValues(forKeys: [.isRegularFileKey]))?.isRegularFile == true,
             let file = try? TextFile(path: path)
@@ -70,7 +75,7 @@ extension DaemonSettings {
             throw StartFailure("\(place): expected 'option = value'")
         }
         let (option, written) = (TextFile.trimmed(key), TextFile.trimmed(rest))
-        guard known.contains(option) else {
+        guard flag(named: option) != nil else {
             throw StartFailure("\(place): unknown option '\(option)'")
         }
         let bare = WrittenValue.bare(written)

@@ -1,4 +1,3 @@
-import ControlAPI
 import Model
 import NodeIO
 import Runner
@@ -7,7 +6,7 @@ import Secrets
 /// What `--resource` and `--cdi-dir` set.
 struct ResourceSettings {
     /// The operator's counts; 0 keeps a node from offering devices that it finds.
-    private(set) var counts: [String: UInt32] = [:]
+    let counts: [String: UInt32]
     /// Where CDI specs are read; a later folder wins.
     let cdiFolders: [String]
 
@@ -21,19 +20,9 @@ struct ResourceSettings {
         "/etc/systemd/system/multi-user.target.wants/nvidia-cdi-refresh.service"
 
     /// Reads the options; a later count of a resource replaces an earlier one.
-    init(_ values: [String: [String]], labels: [String] = []) throws {
-        cdiFolders = values["cdi-dir"] ?? DeviceCatalog.defaultFolders
-        for folder in cdiFolders where !folder.isAbsolutePath {
-            throw StartFailure("--cdi-dir \(folder): expected an absolute path")
-        }
-        for text in values["resource"] ?? [] {
-            do {
-                let (name, count) = try Quantities.resource(text)
-                counts[name] = count
-            } catch {
-                throw StartFailure("--resource: \(error.cause)")
-            }
-        }
+    init(_ texts: OptionTexts, labels: [String] = []) throws {
+        cdiFolders = try DaemonOptionTable.all.cdiFolders.read(texts)
+        counts = Dictionary(try DaemonOptionTable.all.resources.read(texts)) { $1 }
         // GPUs may be found at any later start, which must not fail then.
         let names = Set(counts.filter { $0.value > 0 }.keys).union([ResourceCounts.gpu])
         guard names.count <= ResourceCounts.countMax else {

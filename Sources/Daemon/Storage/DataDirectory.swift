@@ -162,12 +162,7 @@ struct DataDirectory: ~Copyable {
     }
 
     /// FNV-1a, and never zero: nobody has an interest in equal marks but the operator's accidents.
-    private static func mark(of text: String) -> UInt64 {
-        let hash = text.utf8.reduce(0xcbf2_9ce4_8422_2325 as UInt64) { hash, byte in
-            (hash ^ UInt64(byte)) &* 0x100_0000_01b3
-        }
-        return max(hash, 1)
-    }
+    private static func mark(of text: String) -> UInt64 { max(text.utf8.fnv1a(), 1) }
 
     /// Reads a small file, if there is one.
     ///

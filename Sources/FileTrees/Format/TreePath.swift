@@ -61,8 +61,7 @@ package struct TreePath: Hashable, Comparable, Sendable, CustomStringConvertible
 
     /// FNV-1a with a final mix; it decides where packs and pages end, so it must not vary.
     var stableHash: UInt64 {
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in bytes { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
+        var hash = bytes.fnv1a()
         hash = (hash ^ (hash >> 32)) &* 0x9E37_79B9_7F4A_7C15
         return hash ^ (hash >> 32)
     }

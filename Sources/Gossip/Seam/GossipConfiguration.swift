@@ -82,8 +82,6 @@ package struct GossipConfiguration: Hashable, Sendable {
     /// The largest payload of a datagram for other parts of the node, in bytes.
     package static let datagramPayloadSizeBytesMax =
         Channel.datagramSizeBytesMax - Envelope.overheadSizeBytes(via: .datagram) - 8
-    /// The largest payload of a stream frame for other parts of the node, in bytes.
-    package static let streamPayloadSizeBytesMax = Channel.frameSizeBytesMax - 1_024
     /// How many packets of one source address are verified in a second.
     package static let packetsPerSecondMax = 4_000
     /// How many datagrams with a wrong veil have their signature verified in a second, from all sources.

@@ -241,6 +241,8 @@ struct ReplicatedLog: Sendable {
     /// A permanent non-voter stays one, because nobody knows which generation its lost promises were
     /// for. The exception is a generation that it forces itself.
     mutating func enter(generation: UInt32, isForcedHere: Bool) {
+        invariant(
+            generation > table.generation, "generation \(generation) follows \(table.generation)")
         if isForcedHere { isPermanentNonVoter = false }
         isUnreadable = isPermanentNonVoter
         raftTickets = [:]

@@ -125,18 +125,18 @@ extension LockTable {
             collected.insert(first.sequence...last, of: first.origin)
         }
         for close in recovery.closes {
-            put(.closed(close.outcome, close.token, birth: close.birth), for: close.task)
+            store(.closed(close.outcome, close.token, birth: close.birth), for: close.task)
         }
         for attempt in recovery.attempts {
             guard attempt.isLive else {
-                put(
+                store(
                     .open(
                         lastToken: attempt.token, birth: attempt.birth,
                         next: attempt.count.next(after: attempt.end), notBefore: 0),
                     for: attempt.task)
                 continue
             }
-            put(
+            store(
                 .held(
                     Claim(
                         token: attempt.token, session: attempt.session, birth: attempt.birth,

@@ -174,8 +174,14 @@ struct LockTable: Hashable, Sendable {
         }
     }
 
-    /// Changes an entry; one that nobody holds and whose task is collected goes instead.
+    /// Changes an entry as the result of an operation.
     mutating func put(_ entry: Entry?, for task: TaskID) {
+        checkChange(of: task, from: entries[task], to: entry)
+        store(entry, for: task)
+    }
+
+    /// Sets an entry unchecked; one that nobody holds and whose task is collected goes instead.
+    mutating func store(_ entry: Entry?, for task: TaskID) {
         var entry = entry
         if let birth = entry?.birthUnlessHeld, collected.contains(birth) {
             entry = nil

@@ -33,3 +33,20 @@ extension FileTree: WireCodable {
         entryCount = try reader.varint()
     }
 }
+
+/// A file tree whose blobs are all on this node's disk.
+package struct StoredTree: Hashable, Sendable {
+    /// The tree's root.
+    package var digest: BlobDigest
+    /// The disk space of its blobs, some of which other trees may share.
+    package var diskBytes: UInt64
+    /// Changes each time the tree is stored again; see `BlobCommand.drop`.
+    package var serial: UInt64
+
+    /// Describes a stored tree.
+    package init(digest: BlobDigest, diskBytes: UInt64, serial: UInt64) {
+        self.digest = digest
+        self.diskBytes = diskBytes
+        self.serial = serial
+    }
+}

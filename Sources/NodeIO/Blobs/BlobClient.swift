@@ -9,10 +9,14 @@ import NIOSSL
 package final class BlobClient: Sendable {
     private let context: BlobContext
     private let pool: BlobConnectionPool
+    private let slots: TransferSlots
 
     init(context: BlobContext) {
         self.context = context
         pool = BlobConnectionPool(limits: context.limits)
+        slots = TransferSlots(
+            count: context.limits.transfersMax, waitersMax: context.limits.waitingMax,
+            refusal: BlobTransferError("this node has too many transfers", isBusy: true))
     }
 
     /// Runs one transfer on a connection to a member, after waiting for its turn.
@@ -23,23 +27,9 @@ package final class BlobClient: Sendable {
     package func withConnection<Value>(
         to address: PeerAddress, of node: NodeID, _ body: (BlobConnection) async throws -> Value
     ) async throws -> Value {
-        try await pool.takeTurn()
-        do {
-            let value = try await transfer(.init(address: address, node: node), body)
-            await pool.endTurn()
-            return value
-        } catch {
-            await pool.endTurn()
-            throw error
-        }
-    }
-
-    func close() async { await pool.close() }
-
-    private func transfer<Value>(
-        _ destination: BlobConnectionPool.Destination,
-        _ body: (BlobConnection) async throws -> Value
-    ) async throws -> Value {
+        let slot = try await slots.take()
+        defer { withExtendedLifetime(slot) {} }
+        let destination = BlobConnectionPool.Destination(address: address, node: node)
         if let socket = await pool.takeIdle(to: destination) {
             let connection = BlobConnection(socket, limits: context.limits)
             do {
@@ -50,6 +40,8 @@ package final class BlobClient: Sendable {
         let connection = BlobConnection(socket, limits: context.limits)
         return try await run(body, on: connection, socket, destination)
     }
+
+    func close() async { await pool.close() }
 
     private func run<Value>(
         _ body: (BlobConnection) async throws -> Value, on connection: BlobConnection,

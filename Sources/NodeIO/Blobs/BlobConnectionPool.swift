@@ -1,7 +1,7 @@
 import Model
 import NIOCore
 
-/// Bounds the transfers from peers, and keeps their connections for the next ones.
+/// Keeps the connections of transfers from peers for the next ones.
 actor BlobConnectionPool {
     struct Destination: Hashable, Sendable {
         let address: PeerAddress
@@ -15,8 +15,6 @@ actor BlobConnectionPool {
     }
 
     private let limits: BlobLimits
-    private var transferCount = 0
-    private var waiting: [CheckedContinuation<Void, Never>] = []
     /// The oldest first.
     private var idle: [Idle] = []
     private var inUse: [ObjectIdentifier: BlobSocket] = [:]
@@ -25,26 +23,6 @@ actor BlobConnectionPool {
     init(limits: BlobLimits) {
         self.limits = limits
     }
-
-    // MARK: Turns
-
-    /// Waits until another transfer may begin; `endTurn` must follow.
-    func takeTurn() async throws(BlobTransferError) {
-        guard transferCount >= limits.transfersMax else {
-            transferCount += 1
-            return
-        }
-        guard waiting.count < limits.waitingMax else {
-            throw BlobTransferError("this node has too many transfers", isBusy: true)
-        }
-        await withCheckedContinuation { waiting.append($0) }
-    }
-
-    func endTurn() {
-        if waiting.isEmpty { transferCount -= 1 } else { waiting.removeFirst().resume() }
-    }
-
-    // MARK: Connections
 
     /// Takes the most recently used open connection to a peer.
     func takeIdle(to destination: Destination) -> BlobSocket? {

@@ -91,7 +91,7 @@ package final class BlobStore: @unchecked Sendable {
     }
 
     /// Removes the trees that were not committed again since, and then reports the usage.
-    package func drop(_ records: [TreeRecord]) { sweeper.drop(records) }
+    package func drop(_ records: [StoredTree]) { sweeper.drop(records) }
 
     /// Removes the leftovers of interrupted transfers; to be called every minute or so.
     package func sweep() async {

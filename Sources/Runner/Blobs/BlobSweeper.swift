@@ -15,7 +15,7 @@ final class BlobSweeper: @unchecked Sendable {
     private let catalog: TreeCatalog
     private let lock = NSLock()
     /// Drops that wait for the thread, so that one sync serves them all; guarded by `lock`.
-    private var pendingDrops: [TreeRecord] = []
+    private var pendingDrops: [StoredTree] = []
     /// Whether a recount waits for the thread; guarded by `lock`.
     private var isRecountPending = false
 
@@ -54,10 +54,10 @@ final class BlobSweeper: @unchecked Sendable {
     }
 
     /// Removes the trees whose serial has not changed, and reports the usage afterwards.
-    func drop(_ trees: [TreeRecord]) {
+    func drop(_ trees: [StoredTree]) {
         lock.withLock { pendingDrops += trees }
         queue.add { [self] in
-            let batch = lock.withLock { () -> [TreeRecord] in
+            let batch = lock.withLock { () -> [StoredTree] in
                 defer { pendingDrops = [] }
                 return pendingDrops
             }
@@ -157,7 +157,7 @@ final class BlobSweeper: @unchecked Sendable {
     /// If anything is unreadable for another reason, no blob is removed and the next sweep tries again.
     private func recount() {
         (references, counted, spared, sparedBytes) = ([:], [], [:], 0)
-        var lost: [TreeRecord] = []
+        var lost: [StoredTree] = []
         do throws(BlobError) {
             for tree in catalog.needed {
                 let record = catalog[tree]

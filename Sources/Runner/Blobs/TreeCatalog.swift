@@ -2,29 +2,12 @@ import Foundation
 import Glibc
 package import Model
 
-/// A file tree whose blobs are all on disk.
-package struct TreeRecord: Hashable, Sendable {
-    /// The tree's root.
-    package var digest: BlobDigest
-    /// The disk space of its blobs, some of which other trees may share.
-    package var diskBytes: UInt64
-    /// Changes each time the tree is committed.
-    package var serial: UInt64
-
-    /// Describes a stored tree.
-    package init(digest: BlobDigest, diskBytes: UInt64, serial: UInt64) {
-        self.digest = digest
-        self.diskBytes = diskBytes
-        self.serial = serial
-    }
-}
-
 /// What a blob store reports, in the order in which it happened.
 package enum BlobStoreEvent: Hashable, Sendable {
     /// The trees on disk; the first event.
-    case inventory([TreeRecord])
+    case inventory([StoredTree])
     /// A tree was committed.
-    case stored(TreeRecord)
+    case stored(StoredTree)
     /// Trees were damaged, and are no longer stored.
     case lost([BlobDigest])
     /// How much space the trees take.
@@ -39,7 +22,7 @@ final class TreeCatalog: @unchecked Sendable {
     let directory: BlobDirectory
 
     private let lock = NSLock()
-    private var records: [BlobDigest: TreeRecord] = [:]
+    private var records: [BlobDigest: StoredTree] = [:]
     private var lastSerial: UInt64 = 0
     /// The trees whose files are being synced, counted; they cannot be dropped.
     private var recording: [BlobDigest: Int] = [:]
@@ -52,13 +35,13 @@ final class TreeCatalog: @unchecked Sendable {
 
     /// Reads the records of an earlier run.
     func load() throws(BlobError) {
-        var found: [BlobDigest: TreeRecord] = [:]
+        var found: [BlobDigest: StoredTree] = [:]
         try directory.forEachName { name in
             let parts = name.utf8.split(separator: UInt8(ascii: "-")).compactMap { String($0) }
             guard parts.count == 2, let digest = BlobDigest(hex: parts[0]),
                 let diskBytes = UInt64(parts[1])
             else { return }
-            let record = TreeRecord(digest: digest, diskBytes: diskBytes, serial: 0)
+            let record = StoredTree(digest: digest, diskBytes: diskBytes, serial: 0)
             if let duplicate = found.updateValue(record, forKey: digest) {
                 unlink(path(of: duplicate))
             }
@@ -93,7 +76,7 @@ final class TreeCatalog: @unchecked Sendable {
 
     /// Records a tree whose blobs are durable; the record is on disk when this returns.
     func record(_ tree: BlobDigest, diskBytes: UInt64) throws(BlobError) {
-        let record = TreeRecord(digest: tree, diskBytes: diskBytes, serial: 0)
+        let record = StoredTree(digest: tree, diskBytes: diskBytes, serial: 0)
         lock.withLock { recording[tree, default: 0] += 1 }
         defer {
             lock.withLock {
@@ -109,7 +92,7 @@ final class TreeCatalog: @unchecked Sendable {
     /// Removes the records whose serial has not changed; returns their trees.
     ///
     /// The caller syncs the folder before it removes their blobs.
-    func remove(_ wanted: [TreeRecord], areLost: Bool) -> [BlobDigest] {
+    func remove(_ wanted: [StoredTree], areLost: Bool) -> [BlobDigest] {
         lock.withLock {
             var removed: [BlobDigest] = []
             for tree in wanted {
@@ -146,7 +129,7 @@ final class TreeCatalog: @unchecked Sendable {
 
     // MARK: Queries
 
-    subscript(tree: BlobDigest) -> TreeRecord? { lock.withLock { records[tree] } }
+    subscript(tree: BlobDigest) -> StoredTree? { lock.withLock { records[tree] } }
 
     /// Whether a tree is stored or held.
     func isNeeded(_ tree: BlobDigest) -> Bool {
@@ -158,7 +141,7 @@ final class TreeCatalog: @unchecked Sendable {
         lock.withLock { Array(records.keys) + holds.keys.filter { records[$0] == nil } }
     }
 
-    private func announce(_ record: TreeRecord) {
+    private func announce(_ record: StoredTree) {
         var record = record
         lastSerial += 1
         record.serial = lastSerial
@@ -166,7 +149,7 @@ final class TreeCatalog: @unchecked Sendable {
         handler?(.stored(record))
     }
 
-    private func path(of record: TreeRecord) -> String {
+    private func path(of record: StoredTree) -> String {
         "\(directory.path(of: record.digest))-\(record.diskBytes)"
     }
 }

@@ -1,7 +1,9 @@
+import Cluster
 import FileTrees
 import HTTPTypes
 import Hummingbird
 import NIOCore
+import NodeIO
 import Synchronization
 
 /// Moves blobs between clients' connections and memory, within one bound for all requests.
@@ -26,10 +28,13 @@ final class BlobBodies: Sendable {
     /// A connection whose body does not advance for one or two times `stallMax` is closed.
     init(stallMax: TimeAmount = .seconds(20)) {
         self.stallMax = stallMax
+        let busy = Refusal(.overloaded, "this node is busy with other file transfers; try again")
         uploads = TransferSlots(
-            count: Self.slotCount, waitersMax: Self.uploadsWaitingMax, waitMax: Self.waitMax)
+            count: Self.slotCount, waitersMax: Self.uploadsWaitingMax, waitMax: Self.waitMax,
+            refusal: busy)
         downloads = TransferSlots(
-            count: Self.slotCount, waitersMax: Self.downloadsWaitingMax, waitMax: Self.waitMax)
+            count: Self.slotCount, waitersMax: Self.downloadsWaitingMax, waitMax: Self.waitMax,
+            refusal: busy)
     }
 
     /// How many bytes of blobs clients have uploaded.

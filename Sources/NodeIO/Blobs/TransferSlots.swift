@@ -1,12 +1,11 @@
-import Cluster
 import Synchronization
 
-/// Limits how many requests hold a blob in memory; the others wait their turn, in order.
-final class TransferSlots: Sendable {
-    /// The right to hold one blob, until this object is released.
+/// Limits how many transfers run at once; the others wait their turn, in order.
+package final class TransferSlots: Sendable {
+    /// The right to run one transfer, until this object is released.
     ///
     /// A response body that the server never writes is only released, so nothing else can end it.
-    final class Slot: Sendable {
+    package final class Slot: Sendable {
         private let slots: TransferSlots
 
         fileprivate init(of slots: TransferSlots) { self.slots = slots }
@@ -17,7 +16,7 @@ final class TransferSlots: Sendable {
     private struct Waiter {
         let number: UInt64
         let continuation: CheckedContinuation<Bool, Never>
-        let timer: Task<Void, Never>
+        let timer: Task<Void, Never>?
     }
 
     private struct State {
@@ -28,24 +27,25 @@ final class TransferSlots: Sendable {
 
     private let state: Mutex<State>
     private let waitersMax: Int
-    private let waitMax: Duration
+    private let waitMax: Duration?
+    private let refusal: any Error
 
-    init(count: Int, waitersMax: Int, waitMax: Duration) {
+    /// Makes `count` slots; without `waitMax`, a waiter waits for as long as it takes.
+    package init(count: Int, waitersMax: Int, waitMax: Duration? = nil, refusal: any Error) {
         state = Mutex(State(freeCount: count))
         self.waitersMax = waitersMax
         self.waitMax = waitMax
+        self.refusal = refusal
     }
 
-    /// How many requests wait for a slot.
-    var waiterCount: Int { state.withLock { $0.waiters.count } }
+    /// How many transfers wait for a slot.
+    package var waiterCount: Int { state.withLock { $0.waiters.count } }
 
     /// Waits for a free slot.
     ///
-    /// - Throws: `Refusal` at once if too many wait already, or after `waitMax`.
-    func take() async throws(Refusal) -> Slot {
-        guard await withCheckedContinuation({ enter($0) }) else {
-            throw Refusal(.overloaded, "this node is busy with other file transfers; try again")
-        }
+    /// - Throws: `refusal` at once if too many wait already, or after `waitMax`.
+    package func take() async throws -> Slot {
+        guard await withCheckedContinuation({ enter($0) }) else { throw refusal }
         return Slot(of: self)
     }
 
@@ -58,8 +58,8 @@ final class TransferSlots: Sendable {
             guard state.waiters.count < waitersMax else { return false }
             state.lastNumber += 1
             let number = state.lastNumber
-            let timer = Task {
-                if (try? await Task.sleep(for: waitMax)) != nil { expire(number) }
+            let timer = waitMax.map { wait in
+                Task { if (try? await Task.sleep(for: wait)) != nil { expire(number) } }
             }
             state.waiters.append(Waiter(number: number, continuation: continuation, timer: timer))
             return nil
@@ -80,7 +80,7 @@ final class TransferSlots: Sendable {
             state.freeCount += 1
             return nil
         }
-        next?.timer.cancel()
+        next?.timer?.cancel()
         next?.continuation.resume(returning: true)
     }
 }

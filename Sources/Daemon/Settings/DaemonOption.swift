@@ -1,0 +1,99 @@
+import ArgumentParser
+import ControlAPI
+import NodeIO
+
+/// The values that were written for options, by option name; a switch has the value `true`.
+typealias OptionTexts = [String: [String]]
+
+/// How an option of the daemon is written.
+///
+/// The name `log-max` is the flag `--log-max`, the variable `MAGPIE_LOG_MAX` and the key `log-max`
+/// in a configuration file.
+struct DaemonFlag: Sendable {
+    enum Form {
+        /// Takes no value on the command line, and `true` or `false` elsewhere.
+        case toggle
+        /// The last value counts.
+        case single
+        /// All values count; in a variable, commas separate them.
+        case repeatable
+    }
+
+    let name: String
+    let form: Form
+    let help: String
+    var valueName: String?
+    var completion: CompletionKind?
+}
+
+/// Why an option cannot have a value; the option and the value are put in front of it.
+struct BadValue: Error {
+    let cause: String
+
+    init(_ cause: String) { self.cause = cause }
+}
+
+/// One option of the daemon: how it is written, its default, and how its value is read and checked.
+struct DaemonOption<Value>: DescribedOption {
+    let flag: DaemonFlag
+    /// Returns the value, or throws a `StartFailure` that names the option.
+    let read: @Sendable (OptionTexts) throws -> Value
+
+    /// An option with one value; `parse` throws `BadValue`, `InvalidInput` or `StartFailure`.
+    init(
+        _ name: String, value valueName: String, completion: CompletionKind? = nil,
+        default usual: @autoclosure @escaping @Sendable () throws -> Value, help: String,
+        parse: @escaping @Sendable (String) throws -> Value
+    ) {
+        flag = DaemonFlag(
+            name: name, form: .single, help: help, valueName: valueName, completion: completion)
+        read = { try $0[name]?.last.map { try Self.parse($0, of: name, with: parse) } ?? usual() }
+    }
+
+    /// An option with any text as its value, and no default.
+    init(_ name: String, value: String, completion: CompletionKind? = nil, help: String)
+    where Value == String? {
+        self.init(name, value: value, completion: completion, default: nil, help: help) { $0 }
+    }
+
+    /// An option that may be given several times.
+    init<Element: Sendable>(
+        repeatable name: String, value valueName: String, completion: CompletionKind? = nil,
+        default usual: [Element] = [], help: String,
+        parse: @escaping @Sendable (String) throws -> Element
+    ) where Value == [Element] {
+        flag = DaemonFlag(
+            name: name, form: .repeatable, help: help, valueName: valueName, completion: completion)
+        read = { try $0[name]?.map { try Self.parse($0, of: name, with: parse) } ?? usual }
+    }
+
+    /// A switch, which is off by default.
+    init(toggle name: String, help: String) where Value == Bool {
+        flag = DaemonFlag(name: name, form: .toggle, help: help)
+        read = { texts in
+            guard let text = texts[name]?.last else { return false }
+            switch text.lowercased() {
+            case "true", "1", "yes": return true
+            case "false", "0", "no": return false
+            default: throw StartFailure("--\(name) \(text): expected true or false")
+            }
+        }
+    }
+
+    private static func parse<Parsed>(
+        _ text: String, of name: String, with parse: (String) throws -> Parsed
+    ) throws -> Parsed {
+        do {
+            return try parse(text)
+        } catch let error as BadValue {
+            throw StartFailure("--\(name) \(text): \(error.cause)")
+        } catch let error as InvalidInput {
+            throw StartFailure("--\(name): \(error.description)")
+        }
+    }
+}
+
+/// A `DaemonOption` of any type.
+protocol DescribedOption: Sendable {
+    var flag: DaemonFlag { get }
+}

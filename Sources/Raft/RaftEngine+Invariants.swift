@@ -1,0 +1,46 @@
+import Model
+
+/// The rules that every event must leave intact; checking them takes constant time.
+///
+/// None compares terms in the log with the current term, or this log with a peer's: a disk that was
+/// rolled back, or a peer that lies, can break those.
+extension RaftEngine {
+    /// What the state after an event is compared with.
+    typealias Marks = (hardState: RaftHardState, commitIndex: UInt64, lastIndex: UInt64, role: Role)
+
+    var marks: Marks { (hardState, commitIndex, lastIndex, role) }
+
+    func checkInvariants(since before: Marks) {
+        func check(_ holds: Bool, _ rule: StaticString) {
+            invariant(
+                holds,
+                "\(rule): Raft member \(id) went from \(before) to \(marks), with snapshot "
+                    + "\(log.snapshot.index), applied \(appliedIndex), members at \(membersIndex)")
+        }
+        let mutation = configuration.mutation
+        let isSameTerm = term == before.hardState.term
+        check(term >= before.hardState.term, "the term never falls")
+        check(commitIndex >= before.commitIndex, "the commit index never falls")
+        check(
+            log.snapshot.index <= appliedIndex && appliedIndex <= commitIndex
+                && commitIndex <= lastIndex, "snapshot <= applied <= commit <= last")
+        check(
+            membersIndex <= lastIndex || mutation.isOn(.keepsLostMembers),
+            "the members in force are in the log")
+        if !mutation.isOn(.votesTwice) {
+            let vote = isSameTerm ? before.hardState.vote : nil
+            check(vote == nil || vote == hardState.vote, "a vote stands for its term")
+            check(
+                role != .candidate && role != .leader || hardState.vote == id,
+                "a candidate or leader has voted for itself")
+        }
+        check(
+            (role == .leader) == (leading != nil) && (role == .leader) == (leader == id),
+            "only a leader has a leader's state")
+        guard role == .leader else { return }
+        check(log.lastTerm == term, "a leader's log ends in its own term")
+        check(
+            before.role != .leader || !isSameTerm || lastIndex >= before.lastIndex,
+            "a leader only appends")
+    }
+}
