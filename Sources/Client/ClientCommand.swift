@@ -113,15 +113,24 @@ extension ClientCommand {
 /// An error that ends the client: what to say, and the exit code.
 struct ClientFailure: Error {
     var code: Int32
-    var message: String
-    /// Whether the node has refused the request, so that it certainly had no effect.
-    var isRefusal: Bool
+    /// The command to blame, if any.
+    var command: String?
+    var cause: String
+    /// What has therefore not happened.
+    var consequence: String?
+    /// The node's answer if it has refused the request, which then certainly had no effect.
+    var refusal: ServerError?
 
-    init(_ message: String, code: Int32 = 1, isRefusal: Bool = false) {
-        self.isRefusal = isRefusal
-        self.message = message
-        self.code = code
+    var message: String {
+        (command.map { "\($0): " } ?? "") + cause + (consequence.map { "; \($0)" } ?? "")
     }
+
+    init(_ cause: String, code: Int32 = 1, refusal: ServerError? = nil) {
+        (self.cause, self.code, self.refusal) = (cause, code, refusal)
+    }
+
+    /// A mistake in the options of `client run`.
+    init(run cause: String) { (code, command, self.cause) = (125, "run", cause) }
 }
 
 /// Options that every command takes.

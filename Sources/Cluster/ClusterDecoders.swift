@@ -33,10 +33,10 @@ package enum ClusterDecoders {
             try PeerMessage(decoding: bytes).encoded
         },
         ByteDecoder("Cluster.RunSkip", .canonical) { bytes in
-            let outcome = TaskOutcome(
-                kind: .canceled, reason: String(decoding: bytes, as: UTF8.self))
+            let reason = OutcomeReason(stored: String(decoding: bytes, as: UTF8.self))
+            let outcome = TaskOutcome(kind: .canceled, reason: reason)
             guard let skip = RunSkip(outcome) else { throw CodecError.malformed }
-            return Array(skip.outcome.reason.utf8)
+            return skip.outcome.reason.bytes
         },
         ByteDecoder("Cluster.TableRow", .unwritten) { bytes in
             // The key comes first; all of them have one of two sizes.

@@ -206,12 +206,6 @@ package struct LockSession: Hashable, Sendable {
     package var id: SessionID
     /// When the lease ends, on this node's clock, the kill's grace included.
     package var leaseUntil: Instant
-
-    /// Makes a session.
-    package init(id: SessionID, leaseUntil: Instant) {
-        self.id = id
-        self.leaseUntil = leaseUntil
-    }
 }
 
 /// What the choice of voters needs to know about a member.

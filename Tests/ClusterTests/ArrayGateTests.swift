@@ -101,7 +101,7 @@ import Testing
         spec.rootfs = .image(try #require(ImageName("gone")), ImageBench.digest([1]))
         var rig = try start(spec)
         rig.run(for: .seconds(10))
-        #expect(rig.node.task(Self.id)?.reason.contains("can't be had") == true)
+        #expect(rig.node.task(Self.id)?.reason.contains("could not fetch image") == true)
         rig.run(for: FileCluster.timing.inputsWait * 5)
         #expect(rig.node.task(Self.id)?.state == .failed)
         #expect(rig.node.members(of: Self.id, in: [.failed]).description == "1-50")

@@ -28,7 +28,8 @@ import Testing
             if Bool.random(using: &random) {
                 progress.close(number..<number + 1, as: ChunkEnd(kind))
             }
-            progress.read(TaskOutcome(kind: kind, reason: outputs.attached(to: "")), of: number)
+            progress.read(
+                TaskOutcome(kind: kind, reason: OutcomeReason("", outputs: outputs)), of: number)
             kinds[number] = kind
             for position in positions {
                 states[position] = kind == .lost ? .lost : kind == .canceled ? .canceled : .complete

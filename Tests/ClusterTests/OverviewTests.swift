@@ -49,7 +49,10 @@ import Testing
         outputs.failedMembers = MemberBitmap([2])
         let ends: [(AttemptRow, TaskOutcome?)] = [
             (row(.complete, 20, 25), TaskOutcome(kind: .complete)),
-            (row(.failed, 30, 35), TaskOutcome(kind: .failed, reason: outputs.attached(to: ""))),
+            (
+                row(.failed, 30, 35),
+                TaskOutcome(kind: .failed, reason: OutcomeReason("", outputs: outputs))
+            ),
             (row(.running, 41), nil),
         ]
         for (number, (row, outcome)) in ends.enumerated() {

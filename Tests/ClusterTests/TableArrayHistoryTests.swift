@@ -103,7 +103,8 @@ import Testing
             submitted: WallTime(milliseconds: 5))
         var record = TaskRecord(id: TableBench.task(1), submission: Box(submission))
         var delta = TaskDelta(id: record.id, dots: [])
-        let outcome = TaskOutcome(kind: .failed, reason: String(repeating: "x", count: 432))
+        let outcome = TaskOutcome(
+            kind: .failed, reason: OutcomeReason(String(repeating: "x", count: 432)))
         delta.close = TaskRecord.Close(outcome: outcome, time: WallTime(milliseconds: 6))
         _ = record.join(delta)
         // Each close takes 512 bytes.

@@ -78,12 +78,12 @@ import Testing
         }
         #expect(ResultPage(results).sizeBytes <= 256 * (20 + 34))
 
-        var outputs = AttemptOutputs.split(TableBench.outcome(.failed, of: 1).reason).outputs
+        var outputs = TableBench.outcome(.failed, of: 1).reason.outputs
         (outputs.files, outputs.failure) = (outputs.log, "the disk is full")
         (outputs.failedMembers, outputs.isLogUnstored) = (MemberBitmap([3, 900]), true)
         let outcome = TaskOutcome(
             kind: .failed, exit: ExitStatus(code: 137, wasOutOfMemory: true),
-            reason: outputs.attached(to: "killed"))
+            reason: OutcomeReason("killed", outputs: outputs))
         #expect(ResultPage([9: ChunkResult(outcome)])[9]?.outcome == outcome)
     }
 

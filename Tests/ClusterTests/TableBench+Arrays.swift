@@ -14,7 +14,7 @@ extension TableBench {
         let log = BlobDigest(bytes).map { FileTree(digest: $0, sizeBytes: 90, entryCount: 1) }
         return TaskOutcome(
             kind: kind, exit: ExitStatus(code: kind == .complete ? 0 : 3),
-            reason: AttemptOutputs(log: log).attached(to: ""))
+            reason: OutcomeReason("", outputs: AttemptOutputs(log: log)))
     }
 
     mutating func submit(

@@ -165,7 +165,7 @@ struct TableBench {
         var row = AttemptRow(
             token: FencingToken(generation: 1, index: token), session: SessionID(UInt64(index)),
             node: TableBench.id(index), phase: .running)
-        row.reason = reason
+        row.reason = OutcomeReason(reason)
         step(index, .writeAttempt(TableBench.task(number), row))
     }
 

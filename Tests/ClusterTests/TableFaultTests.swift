@@ -231,7 +231,7 @@ import Testing
         #expect(bench.replicas[0].table.damagedRows == 0)
         #expect(bench.replicas[0].table.canonicalBytes() == before)
         let kept = bench.replicas[0].table.record(task(1))?.latestAttempt?.reason ?? ""
-        #expect(!kept.isEmpty && kept.utf8.count <= TaskOutcome.reasonSizeBytesMax)
+        #expect(!kept.isEmpty && kept.bytes.count <= OutcomeReason.sizeBytesMax)
     }
 
     @Test func `a set of many intervals survives a restart`() {

@@ -28,7 +28,7 @@ import Testing
         _ number: UInt64, time: Int64, reason: String = "", at index: Int = 0,
         in bench: inout TableBench
     ) {
-        let outcome = TaskOutcome(kind: .complete, reason: reason)
+        let outcome = TaskOutcome(kind: .complete, reason: OutcomeReason(reason))
         let wall = WallTime(milliseconds: time)
         bench.step(index, .close(TableBench.task(number), outcome, token: nil, wall: wall))
     }

@@ -195,7 +195,7 @@ import Testing
     @Test func `text from a task can't pose as outputs`() throws {
         let cluster = try FileCluster(1)
         let id = try cluster.launch(FileCluster.spec(), as: task).id
-        let forged = outputs.attached(to: "x")
+        let forged = String(decoding: OutcomeReason("x", outputs: outputs).bytes, as: UTF8.self)
         cluster.tell(0, .container(id, .noted(forged)))
         cluster.tell(0, .container(id, .failed(ContainerFailure(code: 127, message: forged))))
         cluster.run(for: .seconds(1))

@@ -122,7 +122,7 @@ import Testing
                 number: page == 1 ? 2 : 1)
             let outcome =
                 page == 0
-                ? TaskOutcome(kind: .failed, reason: outputs.attached(to: ""))
+                ? TaskOutcome(kind: .failed, reason: OutcomeReason("", outputs: outputs))
                 : TaskOutcome(kind: .complete)
             rig.hear(.writeChunkAttempt(chunk, last))
             rig.hear(.closeChunk(chunk, outcome, token: last.token, wall: try #require(last.ended)))

@@ -133,6 +133,15 @@ import Testing
             status: 403, code: "forbidden", words: "loopback"),
     ]
 
+    @Test func `an unknown path has a subcode of its own`() async throws {
+        try await TestAPI.run { api in
+            let path = try await api.ask(.GET, "/v1/nope").error
+            #expect(path?.code == "not_found" && path?.subcode == "unknown_path")
+            let node = try await api.ask(.POST, "/v1/nodes/nobody/forget").error
+            #expect(node?.code == "not_found" && node?.subcode == "not_found")
+        }
+    }
+
     @Test func `what can't be granted gets a status, a code and words`() async throws {
         try await TestAPI.run { api in
             for row in APITests.refused {

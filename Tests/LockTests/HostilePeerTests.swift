@@ -98,7 +98,7 @@ import Testing
     }
 
     @Test func `nothing in a snapshot takes more bytes than it is counted for`() {
-        let reason = String(repeating: "r", count: TaskOutcome.reasonSizeBytesMax)
+        let reason = OutcomeReason(String(repeating: "r", count: OutcomeReason.sizeBytesMax))
         let outcome = TaskOutcome(
             kind: .failed, exit: ExitStatus(code: .min, wasOutOfMemory: true), reason: reason)
         let token = FencingToken(generation: .max, index: .max)

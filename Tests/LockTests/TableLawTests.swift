@@ -230,7 +230,7 @@ import Testing
     }
 
     @Test func `no entry takes more bytes than it is counted for`() {
-        let reason = String(repeating: "r", count: TaskOutcome.reasonSizeBytesMax)
+        let reason = OutcomeReason(String(repeating: "r", count: OutcomeReason.sizeBytesMax))
         let outcome = TaskOutcome(
             kind: .failed, exit: ExitStatus(code: .min, wasOutOfMemory: true), reason: reason)
         let token = FencingToken(generation: .max, index: .max)

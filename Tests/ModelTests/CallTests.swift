@@ -109,6 +109,7 @@ import Testing
 
     private static let answers: [ExecSessionReply] = [
         .opened(inputAt: 5), .taken(upTo: .max), .done, .refused(.gone, "why"),
+        .refused(.noInput, "the input was closed"),
         .output([], next: 3, end: nil), .output([], next: 3, end: .exited(-1)),
         .output(
             [
@@ -129,6 +130,12 @@ import Testing
             answer.encode(into: &writer)
             #expect(try ExecSessionReply(decoding: writer.bytes) == answer)
         }
+    }
+
+    @Test func `a refusal of input travels in the form that released nodes know`() {
+        let bytes = [5, 1, 8] + Array("no input".utf8)
+        #expect(ExecSessionReply.refused(.noInput, "no input").encoded == bytes)
+        #expect(throws: CodecError.self) { try ExecSessionReply(decoding: [5, 4, 0]) }
     }
 
     @Test func `what is larger than its bound is not read`() {

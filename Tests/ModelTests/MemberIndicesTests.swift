@@ -32,8 +32,8 @@ import Testing
     @Test func `failed members survive a reason that is full`() {
         var outputs = AttemptOutputs(failure: String(repeating: "x", count: 160))
         outputs.failedMembers = MemberBitmap([0, 5, 6, 1_023])
-        let reason = outputs.attached(to: String(repeating: "y", count: 600))
-        let read = AttemptOutputs.split(TaskOutcome(kind: .failed, reason: reason).reason).outputs
+        let reason = OutcomeReason(String(repeating: "y", count: 600), outputs: outputs)
+        let read = TaskOutcome(kind: .failed, reason: reason).reason.outputs
         #expect(read == outputs)
         #expect(
             (0..<1_024).filter { read.failedMembers?.contains($0) == true } == [0, 5, 6, 1_023])

@@ -364,7 +364,7 @@ struct CallTests {
                 await bench.runner.call(id, key, .open(.input)),
                 await bench.runner.call(id, bench.newKey(), .open(.input)),
             ] {
-                guard case .refused(.gone, let reason) = answer else {
+                guard case .refused(.noInput, let reason) = answer else {
                     Issue.record("\(answer)")
                     continue
                 }
@@ -403,7 +403,7 @@ struct CallTests {
             try bench.restart()
             _ = bench.runner.recover()
             let answer = await bench.runner.call(id, bench.newKey(), .open(.input))
-            guard case .refused(.gone, let reason) = answer else {
+            guard case .refused(.noInput, let reason) = answer else {
                 Issue.record("\(answer)")
                 return
             }
@@ -452,7 +452,7 @@ struct CallTests {
             let id = bench.newID()
             try await bench.start(id, Self.sleeper())
             let answer = await bench.runner.call(id, bench.newKey(), .open(.input))
-            guard case .refused(.gone, let reason) = answer else {
+            guard case .refused(.noInput, let reason) = answer else {
                 Issue.record("\(answer)")
                 return
             }

@@ -188,7 +188,8 @@ import Testing
         var outputs = AttemptOutputs()
         outputs.failedMembers = MemberBitmap([1])
         for case (let number, let kind?) in row.chunks.enumerated() {
-            ledger.closed(number, TaskOutcome(kind: kind, reason: outputs.attached(to: "")))
+            ledger.closed(
+                number, TaskOutcome(kind: kind, reason: OutcomeReason("", outputs: outputs)))
         }
         let ends = TaskOutcome.Kind.allCases.filter {
             ledger.objection(to: $0, isCancelDue: false) == nil

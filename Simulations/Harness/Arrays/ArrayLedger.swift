@@ -112,7 +112,7 @@ package struct ArrayLedger: Sendable {
 
 extension TaskOutcome {
     /// What the attempt has left, as its close names it.
-    var storedOutputs: AttemptOutputs { AttemptOutputs.split(reason).outputs }
+    var storedOutputs: AttemptOutputs { reason.outputs }
 }
 
 extension TaskOutcome.Kind {

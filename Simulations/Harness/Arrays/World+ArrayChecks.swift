@@ -63,7 +63,7 @@ extension World {
         let status = TaskStatus(
             id: close.task, state: outcome.kind.shownState, spec: job.spec, exit: outcome.exit,
             attempt: 0, isCancelRequested: false, isUnconfirmed: false,
-            submitted: WallTime(milliseconds: 0), reason: outcome.reason)
+            submitted: WallTime(milliseconds: 0), reason: outcome.reason.message)
         let isStopped =
             job.isCancelWished || ledger.hasTooManyFailures || hasCollectedParent(job)
         // All chunks need the same trees, so one chunk's wait for them counts for the others.

@@ -73,7 +73,7 @@ extension World {
 
     /// Whether a close has a true reason in the job's parents, and names it.
     func isEndedByParents(_ job: Job, _ outcome: TaskOutcome) -> Bool {
-        let named = job.spec.dependencies.filter { outcome.reason.contains("\($0.parent)") }
+        let named = job.spec.dependencies.filter { outcome.reason.message.contains("\($0.parent)") }
         switch outcome.kind {
         case .canceled where named.contains(where: isUnmet): count(.dependentCanceled)
         case .failed where named.contains { arrayChecker.isDropped($0.parent) }:

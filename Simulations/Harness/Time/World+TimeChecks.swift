@@ -140,7 +140,7 @@ extension World {
         let status = TaskStatus(
             id: close.task, state: outcome.kind.shownState, spec: spec, exit: outcome.exit,
             attempt: 0, isCancelRequested: false, isUnconfirmed: false, submitted: trueTime,
-            reason: outcome.reason)
+            reason: outcome.reason.message)
         checker.saw(status, wasCancelWished: false, by: "the lock", at: now)
     }
 

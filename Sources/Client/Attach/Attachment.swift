@@ -231,8 +231,8 @@ struct Attachment {
     static func words(on task: TaskView) -> String? {
         if task.outOfMemory {
             // The node gives details when it was the shared memory that ran out.
-            return task.reason.hasPrefix("out of memory: ")
-                ? "ran \(task.reason)" : "ran out of memory; request more with --memory"
+            if case .outOfMemory = OutcomeReason(task.reason).cause { return "ran \(task.reason)" }
+            return "ran out of memory; request more with --memory"
         }
         let isPassive = ["canceled", "lost"].contains(task.state)
         let end = isPassive ? "was \(task.state)" : task.state
@@ -261,7 +261,8 @@ struct Attachment {
         case "failed":
             // A program may end well when it is asked to because its time is up.
             if let code = task.exitCode, code != 0 { return code }
-            return task.reason.hasPrefix(TaskOutcome.runTimeIsUp) ? timeoutCode : 1
+            if case .timedOut = OutcomeReason(task.reason).cause { return timeoutCode }
+            return 1
         case "canceled": return task.exitCode.map { $0 == 0 ? 143 : $0 } ?? 143
         // A program that ended well when its node stopped it has not done its work.
         default: return task.exitCode.map { $0 == 0 ? 125 : $0 } ?? 125

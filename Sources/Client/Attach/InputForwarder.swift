@@ -112,7 +112,7 @@ final class InputForwarder: @unchecked Sendable {
             heard()
             return false
         }
-        guard error.message.contains("input") else { return false }
+        guard error.isNoInput else { return false }
         lock.withLock { pending.lose(error.message) }
         Output.error("client: \(error.message)")
         return true

@@ -32,9 +32,7 @@ struct NodeAbsence {
             var hasAnswered = false
             do {
                 if let value = try await request({ hasAnswered = true }) { return value }
-            } catch let error
-                where Connection.isAway(error) || (error as? ServerError)?.code == "overloaded"
-            {}
+            } catch let error where BlobAPI.isPassing(error) {}
             if hasAnswered { absence.noteReturn() }
             try absence.check(connection, task: task)
             try await Task.sleep(for: .milliseconds(200))

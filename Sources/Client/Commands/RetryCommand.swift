@@ -29,10 +29,7 @@ struct RetryCommand: AsyncParsableCommand {
             do {
                 reply = try await Submission(connection: connection, retry: request, of: task.id)
                     .submit()
-            } catch let failure as ClientFailure
-                where failure.isRefusal && failure.message.contains(APIPaths.description)
-            {
-                // A node refers to its API's description when it does not know a route.
+            } catch let failure as ClientFailure where failure.refusal?.isUnknownPath == true {
                 throw ClientFailure(connection.upgradeAdvice(for: "retry tasks"))
             }
             if let notice = reply.notice { Output.error("client: \(notice)") }

@@ -125,11 +125,6 @@ struct Connection: Sendable {
         return query.isEmpty ? path : "\(path)?\(query)"
     }
 
-    /// What to say when the node is too old to do something, such as `transfer files`.
-    func upgradeAdvice(for action: String) -> String {
-        "the node at \(name) runs a version that cannot \(action); upgrade the daemon on every node"
-    }
-
     /// Asks, and reads the whole answer.
     func ask<Answer: Decodable>(
         _ method: HTTPMethod, _ path: String, _ body: (any Encodable & Sendable)? = nil,
@@ -339,7 +334,7 @@ struct Connection: Sendable {
                 status: Int(response.status.code), code: error?.error.code ?? "unknown",
                 message: error?.error.message
                     ?? "\(name) responded with \(response.status); it is not a Magpie node, or it "
-                    + "runs a different version")
+                    + "runs a different version", subcode: error?.error.subcode)
         }
         return response
     }
@@ -415,13 +410,6 @@ struct Unreachable: Error {
     var message: String { "can't reach the node at \(node) (\(cause)). \(remedy)" }
 }
 
-/// The node refused.
-struct ServerError: Error {
-    var status: Int
-    var code: String
-    var message: String
-}
-
 /// Runs a command's body; its errors become messages for people.
 func reporting<Value>(
     code: Int32 = 1, _ body: () async throws -> Value
@@ -431,7 +419,7 @@ func reporting<Value>(
     } catch let error as Unreachable {
         throw ClientFailure(error.message, code: code)
     } catch let error as ServerError {
-        throw ClientFailure(error.message, code: code, isRefusal: true)
+        throw ClientFailure(error.message, code: code, refusal: error)
     } catch let error as FileTreeError {
         throw ClientFailure(error.description, code: code)
     } catch let error as InvalidInput {

@@ -103,7 +103,7 @@ struct BlobAPI: Sendable {
             timeout: digests.isEmpty ? Connection.answerWait : BlobAPI.blobWait)
     }
 
-    private static func isPassing(_ error: any Error) -> Bool {
+    static func isPassing(_ error: any Error) -> Bool {
         Connection.isAway(error) || (error as? ServerError)?.code == "overloaded"
     }
 

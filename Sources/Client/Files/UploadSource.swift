@@ -7,10 +7,10 @@ import Model
 enum UploadSource {
     /// Reads `SRC[:DEST]`, where `SRC` is relative to `folder`.
     ///
-    /// - Throws: `InvalidInput` if `SRC` cannot be sent or `DEST` is outside `/work`.
+    /// - Throws: `ClientFailure` if `SRC` cannot be sent or `DEST` is outside `/work`.
     static func parse(_ word: String, in folder: String) throws -> PackSource {
-        func invalid(_ cause: String) -> InvalidInput {
-            InvalidInput("run: --upload \(word.isEmpty ? "''" : word): \(cause)")
+        func invalid(_ cause: String) -> ClientFailure {
+            ClientFailure(run: "--upload \(word.isEmpty ? "''" : word): \(cause)")
         }
         let (source, destination) = split(word, in: folder)
         guard let type = source.type, access(source.path, R_OK) == 0 else {

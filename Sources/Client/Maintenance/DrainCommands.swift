@@ -92,18 +92,3 @@ struct NodesResumeCommand: AsyncParsableCommand {
         }
     }
 }
-
-extension Connection {
-    /// Makes a request that an older daemon does not know, and then says to upgrade it.
-    func askNewRoute<Answer>(for action: String, _ ask: () async throws -> Answer) async throws
-        -> Answer
-    {
-        do {
-            return try await ask()
-        } catch let error as ServerError
-            where error.status == 404 && !error.message.hasPrefix("there is no node")
-        {
-            throw ServerError(status: 404, code: error.code, message: upgradeAdvice(for: action))
-        }
-    }
-}

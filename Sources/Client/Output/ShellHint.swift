@@ -1,3 +1,5 @@
+import Model
+
 /// Advice for a command that was not found because it is written for a shell.
 enum ShellHint {
     /// Shell commands that exist as no program.
@@ -17,7 +19,8 @@ enum ShellHint {
     static func text(
         for command: [String], exitCode: Int32?, reason: String, invocation: String
     ) -> String? {
-        guard exitCode == 127, reason.contains("not found"), let program = command.first,
+        guard OutcomeReason(reason).isProgramMissing(exitCode: exitCode),
+            let program = command.first,
             builtins.contains(program) || program.utf8.contains(where: isShellSyntax)
         else { return nil }
         let script = ([program] + command.dropFirst().map(RunLine.quoted)).joined(separator: " ")

@@ -52,7 +52,7 @@ struct ArrayArguments: ParsableArguments {
     func read(into spec: inout SpecView, isDetached: Bool) throws {
         func refuse(_ flags: KeyValuePairs<String, Bool>, _ cause: String) throws {
             guard let (flag, _) = flags.first(where: \.value) else { return }
-            throw ClientFailure("run: \(flag) \(cause)", code: 125)
+            throw ClientFailure(run: "\(flag) \(cause)")
         }
         try refuse(["-0": null && eachLine == nil], "needs entries; add --each-line FILE")
         guard isGiven else {

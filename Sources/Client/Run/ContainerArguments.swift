@@ -25,8 +25,8 @@ struct ContainerArguments: ParsableArguments {
     func read(into spec: inout SpecView) throws {
         guard hasInit else {
             throw ClientFailure(
-                "run: --no-init is not supported: every task runs under an init process and ends "
-                    + "with it, so the program is never process 1", code: 125)
+                run: "--no-init is not supported: every task runs under an init process and ends "
+                    + "with it, so the program is never process 1")
         }
         try spec.set(\.container.user, from: user)
         try spec.set(\.container.hostname, from: hostname)

@@ -82,13 +82,12 @@ struct DependencyArguments: ParsableArguments {
             let path = try TreePath(fields.dropFirst().joined(separator: ":"))
             return DependencyView(task: task, upload: path.isRoot ? "" : path.description)
         } catch {
-            throw ClientFailure("run: --upload-from \(word): \(error)", code: 125)
+            throw ClientFailure(run: "--upload-from \(word): \(error)")
         }
     }
 
     private static func missingTask(_ flag: String) -> ClientFailure {
         ClientFailure(
-            "run: \(flag): a task ID is empty; check that the command that printed it succeeded",
-            code: 125)
+            run: "\(flag): a task ID is empty; check that the command that printed it succeeded")
     }
 }

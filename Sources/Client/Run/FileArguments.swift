@@ -41,7 +41,7 @@ struct FileArguments: ParsableArguments {
             _ = try spec.files?.files()
             _ = try DownloadGlobs(patterns)
         } catch {
-            throw ClientFailure("run: --download: \(error)", code: 125)
+            throw ClientFailure(run: "--download: \(error)")
         }
     }
 

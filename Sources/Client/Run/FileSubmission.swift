@@ -58,9 +58,10 @@ struct FileSubmission {
                     inputs: inputs.map { TreeView($0) }, download: plain.spec.files?.download,
                     program: plan.fallbackProgram)
             }
-        } catch let failure as ClientFailure {
+        } catch var failure as ClientFailure {
             guard plan.fallbackProgram != nil else {
-                throw ClientFailure("\(failure.message); no task was submitted", code: 125)
+                (failure.code, failure.consequence) = (125, "no task was submitted")
+                throw failure
             }
             omission = failure.message
         }
@@ -76,13 +77,11 @@ struct FileSubmission {
     mutating func submit() async throws -> SubmitReply {
         do {
             return try await Submission(connection: api.connection, request: request).submit()
-        } catch let failure as ClientFailure
-            where failure.isRefusal && Self.namesArrayFields(failure.message)
-        {
+        } catch let failure as ClientFailure where failure.refusal?.lacksArrays == true {
             let advice = api.connection.upgradeAdvice(for: "run arrays or dependencies")
             throw ClientFailure(advice, code: 125)
         } catch let failure as ClientFailure
-            where failure.isRefusal && request.spec.files?.program != nil
+            where failure.refusal != nil && request.spec.files?.program != nil
         {
             (omission, request) = (failure.message, plain)
             return try await submit()
@@ -91,15 +90,9 @@ struct FileSubmission {
 
     /// Says why the program was not sent, if the task has failed for lack of it.
     func explanation(for task: TaskView) -> String? {
-        guard let omission, task.exitCode == 127, task.reason.contains("not found") else {
-            return nil
-        }
+        guard let omission, OutcomeReason(task.reason).isProgramMissing(exitCode: task.exitCode)
+        else { return nil }
         return "\(plan.command[0]) could not be sent along: \(omission)"
-    }
-
-    /// Whether a refusal is that of an older node, which takes no request with fields that it lacks.
-    private static func namesArrayFields(_ refusal: String) -> Bool {
-        ["array", "dependencies"].contains { refusal.contains("field spec.\($0);") }
     }
 
     private mutating func send(_ caches: UploadCacheFolder?) async throws -> FileTree? {

@@ -123,8 +123,7 @@ struct RunCommand: AsyncParsableCommand {
     /// The terminal at which the user sits, if the task is to have it.
     private func terminal() throws -> Terminal? {
         guard !(task.stdin && detach) else {
-            throw ClientFailure(
-                "run: --stdin cannot be combined with --detach; omit one of them", code: 125)
+            throw ClientFailure(run: "--stdin cannot be combined with --detach; omit one of them")
         }
         return task.tty && !detach ? try Terminal(isRead: task.stdin, command: "run") : nil
     }
@@ -160,15 +159,14 @@ struct RunCommand: AsyncParsableCommand {
             let usual =
                 "; see: client run --help; to run a program with that name, use: client run -- "
                 + RunLine.quoted(first)
-            throw ClientFailure(
-                "run: \(option.message)\(option.advice == nil ? usual : "")", code: 125)
+            throw ClientFailure(run: "\(option.message)\(option.advice == nil ? usual : "")")
         }
         var spec = SpecView(command: RunCommand.withoutSeparator(command))
         guard !spec.command.isEmpty || task.image != nil else {
-            throw ClientFailure("run: specify a command, such as: client run ls -l", code: 125)
+            throw ClientFailure(run: "specify a command, such as: client run ls -l")
         }
         guard pull == nil || task.image != nil else {
-            throw ClientFailure("run: --pull needs an image; add --image NAME", code: 125)
+            throw ClientFailure(run: "--pull needs an image; add --image NAME")
         }
         try task.read(into: &spec)
         try container.read(into: &spec)
@@ -186,7 +184,7 @@ struct RunCommand: AsyncParsableCommand {
             _ = try spec.spec()
         } catch {
             let subject = error.field.map(RunCommand.option) ?? "the task"
-            throw ClientFailure("run: \(subject): \(error.cause)", code: 125)
+            throw ClientFailure(run: "\(subject): \(error.cause)")
         }
     }
 
@@ -198,7 +196,7 @@ struct RunCommand: AsyncParsableCommand {
         do {
             return try read(given)
         } catch {
-            throw ClientFailure("run: \(option): \(error.cause)", code: 125)
+            throw ClientFailure(run: "\(option): \(error.cause)")
         }
     }
 

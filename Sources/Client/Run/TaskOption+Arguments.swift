@@ -58,8 +58,7 @@ extension SpecView {
         do {
             try option.parse(values, &self)
         } catch {
-            throw ClientFailure(
-                "run: \(RunCommand.option(of: option.key)): \(error.cause)", code: 125)
+            throw ClientFailure(run: "\(RunCommand.option(of: option.key)): \(error.cause)")
         }
     }
 }

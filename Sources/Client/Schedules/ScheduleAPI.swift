@@ -32,13 +32,8 @@ struct ScheduleAPI {
 
     private func ask<Answer: Decodable>(_ method: HTTPMethod, _ path: String) async throws -> Answer
     {
-        do {
-            return try await connection.ask(method, path, as: Answer.self)
-        } catch let error as ServerError
-            where error.status == 404 && error.message.contains(APIPaths.description)
-        {
-            // A node refers to its API's description when it does not know a route.
-            throw ClientFailure(connection.upgradeAdvice(for: "run schedules"))
+        try await connection.askNewRoute(for: "run schedules") {
+            try await connection.ask(method, path, as: Answer.self)
         }
     }
 }

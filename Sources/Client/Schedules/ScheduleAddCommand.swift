@@ -76,13 +76,11 @@ struct ScheduleAddCommand: AsyncParsableCommand {
     func run() async throws {
         do {
             try await reporting { try await add() }
-        } catch let failure as ClientFailure
-            where failure.code == 125 || failure.message.hasPrefix("run: ")
-        {
+        } catch var failure as ClientFailure where failure.code == 125 {
             // What is shared with `client run` has that command's name and exit code.
-            let cause = failure.message.trimmingPrefix("run: ")
-                .replacing("no task was submitted", with: "no schedule was added")
-            throw ClientFailure("schedule add: \(cause)")
+            (failure.command, failure.code) = ("schedule add", 1)
+            if failure.consequence != nil { failure.consequence = "no schedule was added" }
+            throw failure
         }
     }
 

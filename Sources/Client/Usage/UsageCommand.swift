@@ -62,12 +62,10 @@ struct UsageCommand: AsyncParsableCommand {
         if let name = try await owner.name(on: connection) {
             parameters.append(("submitter", name))
         }
-        do {
-            return try await connection.ask(
+        return try await connection.askNewRoute(for: "report usage") {
+            try await connection.ask(
                 .GET, Connection.path(APIPaths.usage, parameters), as: UsageReport.self,
                 timeout: .minutes(2))
-        } catch let error as ServerError where error.status == 404 {
-            throw ClientFailure(connection.upgradeAdvice(for: "report usage"))
         }
     }
 }

@@ -79,7 +79,7 @@ struct ArrayProgress: Sendable {
         close(number..<number + 1, as: ChunkEnd(outcome.kind))
         guard number < spec.chunkCount, markReadable(number) else { return false }
         guard failed.contains(number) else { return true }
-        var members = AttemptOutputs.split(outcome.reason).outputs.failedMembers
+        var members = outcome.reason.outputs.failedMembers
         let all = 0..<size(of: number)
         var count = members.map { all.count(where: $0.contains) } ?? 0
         if outcome.kind != .failed || count == 0 { (members, count) = (nil, all.count) }

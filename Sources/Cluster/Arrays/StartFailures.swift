@@ -12,7 +12,7 @@ struct StartFailures: Sendable {
     private let wait: Duration
     /// When a chunk was last seen to have started, on any node.
     private var lastStart: Instant?
-    private var finding: (reason: String, until: Instant)?
+    private var finding: (reason: OutcomeReason, until: Instant)?
 
     init(wait: Duration) {
         self.wait = wait
@@ -25,7 +25,7 @@ struct StartFailures: Sendable {
         guard attempt.node == node, row.outcome == nil,
             lastStart.map({ now - $0 >= wait }) ?? true, let reason = finalObstacle(to: row)
         else { return }
-        finding = (reason, now + Self.validity)
+        finding = (OutcomeReason(reason), now + Self.validity)
     }
 
     /// How a chunk fails that is claimed now; `nil` when it may be able to start.
@@ -37,7 +37,7 @@ struct StartFailures: Sendable {
     /// What the newest attempt lacked, if the chunk has waited long enough for it.
     private func finalObstacle(to row: TaskRecord) -> String? {
         switch row.latestAttempt?.phase {
-        case .failed: MissingInputs.obstacle(to: row)
+        case .failed: MissingInputs.obstacle(to: row)?.text
         case .lost where MissingImage.timeWaited(by: row) >= wait:
             MissingImage.obstacle(to: row, failures: [:])
         default: nil

@@ -179,11 +179,11 @@ struct TrackedArray: Sendable {
 
     /// Why no more chunks start, if the array was stopped before its last one.
     var stopReason: String? {
-        if wasNeverRunnable { return outcome?.reason }
+        if wasNeverRunnable { return outcome?.reason.message }
         guard isStopped, progress.finished.count < progress.spec.chunkCount else { return nil }
         if isCanceled || outcome?.kind == .canceled { return "the array was canceled" }
         if hasTooManyFailures { return "--max-failures \(progress.spec.failuresMax) was reached" }
-        return (orphanedOutcome ?? outcome)?.reason ?? "the array was stopped"
+        return (orphanedOutcome ?? outcome)?.reason.message ?? "the array was stopped"
     }
 
     // MARK: Rules
@@ -221,7 +221,7 @@ struct TrackedArray: Sendable {
         var reason = "\(failed + lost) of \(spec.indices.count) members failed"
         if lost > 0 { reason += " (\(lost) lost)" }
         if !isWhole { reason += "; stopped at --max-failures \(spec.failuresMax)" }
-        return TaskOutcome(kind: .failed, exit: ExitStatus(code: 1), reason: reason)
+        return TaskOutcome(kind: .failed, exit: ExitStatus(code: 1), reason: OutcomeReason(reason))
     }
 
     /// Looks for the cause of a stop that only stopped chunks have shown; returns whether to close.

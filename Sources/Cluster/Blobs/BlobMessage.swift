@@ -134,7 +134,7 @@ extension BlobMessage: WireCodable {
             writer.byte(2)
             writer.string(refusal.code.rawValue)
             let isShort = refusal.message.utf8.count <= refusalSizeBytesMax
-            writer.string(isShort ? refusal.message : TaskOutcome.cut(refusal.message))
+            writer.string(isShort ? refusal.message : refusal.message.cut(toBytes: 512))
         }
     }
 

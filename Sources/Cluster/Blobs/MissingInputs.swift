@@ -5,10 +5,8 @@ import Model
 /// Each node that tries writes the cause into its attempt's row. So every node can show it, and the
 /// wait is counted across nodes and restarts without comparing clocks.
 enum MissingInputs {
-    private static let prefix = "could not fetch the task's input files: "
-
     /// The reason of an attempt whose inputs could not be fetched.
-    static func text(_ cause: String) -> String { prefix + cause }
+    static func text(_ cause: String) -> String { OutcomeReason.Cause.inputsMissing(cause).text }
 
     /// Says what a missing tree is to a task, unless it is the task's own inputs.
     static func cause(_ cause: String, of tree: BlobDigest, in spec: TaskSpec) -> String {
@@ -23,10 +21,8 @@ enum MissingInputs {
     }
 
     /// What a task that has not started lacks; `nil` when its inputs are not known to be missing.
-    static func obstacle(to record: TaskRecord) -> String? {
-        guard let last = record.attempts.last(where: \.phase.isTerminal), lacksInputs(last)
-        else { return nil }
-        return AttemptOutputs.split(last.reason).text
+    static func obstacle(to record: TaskRecord) -> OutcomeReason.Cause? {
+        record.attempts.last(where: \.phase.isTerminal).flatMap(lack)
     }
 
     /// The least time for which the attempts before this one have lacked the inputs.
@@ -34,11 +30,12 @@ enum MissingInputs {
     /// It is the sum of their backoffs. The attempts that a record shows add up to ten minutes.
     static func timeWaited(before token: FencingToken, of record: TaskRecord?) -> Duration {
         let earlier = record?.attempts.filter { $0.token < token } ?? []
-        let count = earlier.reversed().prefix { $0.started == nil }.count(where: lacksInputs)
+        let count = earlier.reversed().prefix { $0.started == nil }.count { lack(of: $0) != nil }
         return (0..<count).reduce(.zero) { $0 + RestartBackoff.delay(doublings: $1) }
     }
 
-    private static func lacksInputs(_ row: AttemptRow) -> Bool {
-        row.started == nil && AttemptOutputs.split(row.reason).text.hasPrefix(prefix)
+    private static func lack(of row: AttemptRow) -> OutcomeReason.Cause? {
+        guard row.started == nil, case .inputsMissing = row.reason.cause else { return nil }
+        return row.reason.cause
     }
 }

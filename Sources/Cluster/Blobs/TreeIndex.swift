@@ -243,7 +243,7 @@ struct TreeIndex: Sendable {
             add(row.outputs, isPending: isPending, row.node, nil)
         }
         if let outcome, outcome.reason != attempts.last?.reason {
-            add(AttemptOutputs.split(outcome.reason).outputs, isPending: false, nil, nil)
+            add(outcome.reason.outputs, isPending: false, nil, nil)
         }
         return found
     }

@@ -22,8 +22,7 @@ package struct ChunkResults: Sendable {
             guard let number = row.spec.chunk?.number, let outcome = row.outcome,
                 !table.isPaged(ChunkID(array: array, number: number))
             else { return nil }
-            let outputs = AttemptOutputs.split(outcome.reason).outputs
-            return Chunk(number: number, kind: outcome.kind, outputs: outputs)
+            return Chunk(number: number, kind: outcome.kind, outputs: outcome.reason.outputs)
         }
     }
 

@@ -46,8 +46,9 @@ struct DependencyReport {
     private var awaitedParents: String? {
         switch gate.verdict(of: record) {
         case .met: return nil
-        case .never(let outcome): return "\(outcome.reason); the task is about to be canceled"
-        case .parentCollected(let outcome): return outcome.reason
+        case .never(let outcome):
+            return "\(outcome.reason.message); the task is about to be canceled"
+        case .parentCollected(let outcome): return outcome.reason.message
         case .waiting: break
         }
         let task = record.spec.owningArray ?? record.id

@@ -37,7 +37,8 @@ extension TaskOutcome {
     init(collectedParent parent: TaskID) {
         self.init(
             kind: .failed, exit: ExitStatus(code: 125),
-            reason: "dependency not met: task \(parent) was removed from the history, so its "
-                + "result is unknown; submit both tasks again")
+            reason: OutcomeReason(
+                "dependency not met: task \(parent) was removed from the history, so its result is "
+                    + "unknown; submit both tasks again"))
     }
 }

@@ -33,7 +33,7 @@ struct ParentOutputs {
                 chunks += try files(of: parent.id, array, table, for: &imported).chunks
                 imported.parts = ChunkFiles.parts(of: chunks)
                 imported.omittedMemberCount = parent.spec.omittedMemberCount
-            } else if let tree = try take(AttemptOutputs.split(outcome.reason).outputs, parent.id) {
+            } else if let tree = try take(outcome.reason.outputs, parent.id) {
                 imported.parts = [OutputPart(tree: tree)]
             }
             imports.append(imported)

@@ -67,7 +67,8 @@ struct ArrayReport {
         task.isUnconfirmed = array.outcome != nil && !array.hasEnded
         if array.isRunning { task.state = .running }
         if let chunk = lowestOpenChunk.flatMap(row), !chunk.state.isTerminal, chunk.started == nil {
-            task.reason = lastFailureToStart(of: chunk)
+            let last = chunk.attempts.last { $0.phase.isTerminal }
+            task.reason = last.flatMap { $0.started == nil ? $0.reason : nil } ?? ""
         }
     }
 
@@ -78,11 +79,6 @@ struct ArrayReport {
         task.state = .canceled
         task.waitsFor = nil
         task.reason = array.stopReason ?? ""
-    }
-
-    private func lastFailureToStart(of chunk: TaskStatus) -> String {
-        chunk.attempts.last { $0.phase.isTerminal }.flatMap { $0.started == nil ? $0.reason : nil }
-            ?? ""
     }
 
     /// The state of the members whose chunks have not begun.

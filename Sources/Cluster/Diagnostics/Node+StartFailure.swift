@@ -9,6 +9,6 @@ extension Node {
         guard let record, record.state == .queued, let attempt = record.latestAttempt,
             attempt.started == nil, !attempt.reason.isEmpty
         else { return nil }
-        return attempt.reason
+        return attempt.reason.message
     }
 }

@@ -101,7 +101,7 @@ struct PlacementReport {
     /// What a queued task's last attempt could not fetch.
     var missingFiles: WaitReason? {
         MissingImage.wait(of: record, failures: [:])
-            ?? MissingInputs.obstacle(to: record).map {
+            ?? missingInputs.map {
                 WaitReason(
                     .fetch, $0, remedy: "start a node that has them, or submit the task again")
             }
@@ -164,7 +164,7 @@ struct PlacementReport {
         let reasons = obstacles(on: member)
         let obstacle =
             reasons.isEmpty
-            ? missingImage(on: member.id) ?? MissingInputs.obstacle(to: record)
+            ? missingImage(on: member.id) ?? missingInputs
             : "the node \(ObstacleSummary.predicate(reasons))"
         let all = shared + [obstacle].compactMap { $0 }
         guard all.isEmpty else { return all.joined(separator: "; also, ") }
@@ -248,11 +248,13 @@ struct PlacementReport {
             needs.append("the input files")
         }
         guard record.state == .claimed, !needs.isEmpty else { return nil }
-        guard let missing = missingImage(on: holder) ?? MissingInputs.obstacle(to: record) else {
+        guard let missing = missingImage(on: holder) ?? missingInputs else {
             return "is fetching or unpacking " + needs.joined(separator: " and ")
         }
         return "is retrying; \(missing)"
     }
+
+    private var missingInputs: String? { MissingInputs.obstacle(to: record)?.message }
 
     /// Why a member can't get the task's image, by this node's own fetch or by the last attempt.
     private func missingImage(on member: NodeID) -> String? {

@@ -42,24 +42,23 @@ enum StatusReport {
     static func task(_ record: TaskRecord, _ membership: Membership) -> TaskStatus {
         let attempt = record.latestAttempt
         let isQueued = record.state == .queued
-        let (reason, outputs) = AttemptOutputs.split(
-            record.outcomeWithOutputs?.reason ?? attempt?.reason ?? "")
+        let reason = record.outcomeWithOutputs?.reason ?? attempt?.reason ?? ""
         var status = TaskStatus(
             id: record.id, state: record.state, spec: record.spec,
             node: isQueued ? nil : attempt?.node,
-            nodeName: isQueued ? nil : attempt.flatMap { membership.member($0.node)?.name },
             exit: record.outcome?.exit ?? (isQueued ? nil : attempt?.reportedExit),
-            attempt: attempt.map { Int($0.count.used) } ?? 0, token: attempt?.token,
+            attempt: attempt.map { Int($0.count.used) } ?? 0,
             isCancelRequested: record.isCancelRequested,
             isUnconfirmed: record.state.isTerminal && record.outcome == nil,
-            submitted: record.submitted, started: attempt?.started,
-            ended: attempt?.ended ?? record.closed,
-            reason: reason)
+            submitted: record.submitted, reason: reason.message)
+        status.nodeName = status.node.flatMap { membership.member($0)?.name }
+        (status.token, status.started) = (attempt?.token, attempt?.started)
+        status.ended = attempt?.ended ?? record.closed
         // A note about limits is only in the row.
         if status.reason.isEmpty, let attempt, attempt.phase != .lost {
-            status.reason = AttemptOutputs.split(attempt.reason).text
+            status.reason = attempt.reason.message
         }
-        if status.state.isTerminal { status.outputs = outputs }
+        if status.state.isTerminal { status.outputs = reason.outputs }
         status.usage = attempt?.usage
         status.attempts = record.attempts.map { self.attempt($0, of: record, membership) }
         return status
@@ -76,8 +75,7 @@ enum StatusReport {
             nodeName: membership.member(row.node)?.name, phase: isOvertaken ? .lost : row.phase,
             exit: row.reportedExit, claimed: row.claimed, started: row.started, ended: row.ended,
             reason: isOvertaken
-                ? "its node was lost before it reported an exit"
-                : AttemptOutputs.split(row.reason).text)
+                ? "its node was lost before it reported an exit" : row.reason.message)
     }
 }
 

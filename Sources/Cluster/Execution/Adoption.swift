@@ -54,7 +54,7 @@ enum Adoption {
         if row.phase < .running {
             // The daemon ended before it could report the start.
             allocation.started = context.wallTime + (.zero - runTime)
-            actions = AttemptReport(allocation, context).running()
+            actions = AttemptReport(allocation, context).row(.running)
         }
         guard allocation.endCause == nil else { return .resume(allocation, actions) }
         if let timeout = allocation.spec.timeout {

@@ -117,7 +117,7 @@ extension Allocation {
         started = row.started
         usage = container.usage
         ended = container.ended
-        if !row.phase.isTerminal { note = AttemptOutputs.split(row.reason).text }
+        if !row.phase.isTerminal { note = row.reason.text }
         // If the lease ended while the daemon was down, another node may hold the claim by now.
         // The guard ends containers with SIGKILL, so any other exit is the program's own and counts.
         var hasOwnExit = false

@@ -177,7 +177,7 @@ struct AttemptEndings: Sendable {
 
 extension AttemptRow {
     /// What the attempt has left in the blob store.
-    var outputs: AttemptOutputs { AttemptOutputs.split(reason).outputs }
+    var outputs: AttemptOutputs { reason.outputs }
 
     /// Whether the program has exited, and its node is still storing the outputs.
     var isStoringOutputs: Bool { phase == .running && exit != nil }

@@ -1,9 +1,6 @@
 import Model
 
-/// The reasons that a node writes into an attempt's row or a task's outcome.
-///
-/// They are stored, and sent to other nodes. Clients of every version match the prefixes
-/// `TaskOutcome.runTimeIsUp` and "out of memory: ".
+/// The texts that a node writes into an attempt's row or a task's outcome.
 enum AttemptReason {
     static let leaseExpired = "the node's lease expired"
     static let quorumLost = "\(leaseExpired) because it could not reach a lock quorum"
@@ -15,9 +12,8 @@ enum AttemptReason {
     static let devicesInUse = "the node's devices are still in use by other containers"
     static let endedBeforeCreation = "stopped before its container was created"
     static let endedDuringCreation = "stopped while its container was being created"
-    static let displaced =
-        "out of memory: the task has no --memory, and had to give way to other tasks on its node; "
-        + "reserve memory with --memory"
+    static let displaced = unreserved(
+        "the task has no --memory, and had to give way to other tasks on its node")
     static let filledDisk =
         "stopped because the node's disk was nearly full, and this task had written the most; "
         + "write less, or write to a volume on another disk"
@@ -34,22 +30,21 @@ enum AttemptReason {
         "storing them took longer than \(Int(limit.seconds)) s; the node's disk may be unresponsive"
     }
 
-    static func timedOut(_ spec: TaskSpec) -> String {
-        "\(TaskOutcome.runTimeIsUp) of \(spec.timeout?.seconds ?? 0) s"
-    }
-
     static func outOfMemory(_ spec: TaskSpec) -> String {
         guard spec.unnamedLimits.contains(.memory) else { return "out of memory" }
-        return "out of memory: tasks without --memory share the node's unreserved memory, which "
-            + "ran out; reserve memory with --memory"
+        return unreserved(
+            "tasks without --memory share the node's unreserved memory, which ran out")
+    }
+
+    private static func unreserved(_ detail: String) -> String {
+        OutcomeReason.Cause.outOfMemory("\(detail); reserve memory with --memory").text
     }
 
     /// Appends a note to a reason, in such a way that the note does not read as the cause.
     static func joining(_ reason: String, note: String, exit: ExitStatus?) -> String {
         guard !note.isEmpty else { return reason }
-        if let exit, exit.code != 0, reason.isEmpty {
-            return TaskOutcome.cut("exited with code \(exit.code); \(note)")
-        }
-        return reason.isEmpty ? note : TaskOutcome.cut("\(reason); \(note)")
+        var cause = reason
+        if let exit, exit.code != 0, reason.isEmpty { cause = "exited with code \(exit.code)" }
+        return cause.isEmpty ? note : "\(cause); \(note)".cut(toBytes: OutcomeReason.sizeBytesMax)
     }
 }

@@ -31,12 +31,6 @@ struct AttemptReport {
         self.context = context
     }
 
-    /// The claim was granted.
-    func claimed() -> [Action] { row(.claimed) }
-
-    /// The program runs.
-    func running() -> [Action] { row(.running) }
-
     /// The program has exited, or could not be started.
     func exited(_ exit: ExitStatus, reason: String) -> Ending {
         switch allocation.endCause {
@@ -45,20 +39,21 @@ struct AttemptReport {
         case .handedBack where allocation.phase == .creating:
             neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
         case .handedBack:
-            lost(exit: exit, reason: AttemptReason.nodeLeft)
+            ended(.loss, as: .lost, exit: exit, reason: AttemptReason.nodeLeft)
         case .withdrawn:
             neverRan(reason: AttemptReason.nodeDrained, backoff: .zero)
         case .drained:
-            lost(exit: exit, reason: AttemptReason.nodeDrained)
+            ended(.loss, as: .lost, exit: exit, reason: AttemptReason.nodeDrained)
         case .canceled:
             close(.canceled, exit: exit, reason: reason)
         case .timedOut:
-            failed(exit, reason: AttemptReason.timedOut(allocation.spec))
+            failed(exit, reason: OutcomeReason.Cause(timeoutOf: allocation.spec).text)
         // A program that exited with 0 did so before the runner's kill reached it.
         case _ where exit.code == 0 && reason.isEmpty:
-            succeeded(exit)
+            ended(.success, as: .complete, exit: exit, reason: "")
+        // It restarts as after the loss of its node; the row's exit and usage tell what it needs then.
         case .displaced:
-            displaced(exit)
+            ended(.loss, as: .failed, exit: exit, reason: AttemptReason.displaced)
         case .filledDisk:
             failed(exit, reason: AttemptReason.filledDisk)
         case .tooManyProcesses:
@@ -85,7 +80,7 @@ struct AttemptReport {
             close(.canceled, exit: nil, reason: reason)
         case .timedOut, .handedBack, .drained, .outOfMemory, .displaced, .filledDisk,
             .tooManyProcesses, nil:
-            lost(exit: nil, reason: reason)
+            ended(.loss, as: .lost, exit: nil, reason: reason)
         }
     }
 
@@ -112,43 +107,23 @@ struct AttemptReport {
 
     // MARK: Endings
 
-    private func succeeded(_ exit: ExitStatus) -> Ending {
-        guard allocation.runsAgain(after: .success) else {
-            return close(.complete, exit: exit, reason: "")
-        }
-        return Ending(
-            row: row(.complete, exit: exit), settlement: release(after: .success, backoff: backoff))
-    }
-
     private func failed(_ exit: ExitStatus, reason: String) -> Ending {
-        var reason = reason
-        if exit.wasOutOfMemory, reason.isEmpty {
-            reason = AttemptReason.outOfMemory(allocation.spec)
-        }
-        guard allocation.runsAgain(after: .failure) else {
-            return close(.failed, exit: exit, reason: reason)
-        }
-        return Ending(
-            row: row(.failed, exit: exit, reason: reason),
-            settlement: release(after: .failure, backoff: backoff))
+        let isOutOfMemory = exit.wasOutOfMemory && reason.isEmpty
+        let reason = isOutOfMemory ? AttemptReason.outOfMemory(allocation.spec) : reason
+        return ended(.failure, as: .failed, exit: exit, reason: reason)
     }
 
-    /// It restarts as after the loss of its node; the row's exit and usage tell what it needs then.
-    private func displaced(_ exit: ExitStatus) -> Ending {
-        guard allocation.runsAgain(after: .loss) else {
-            return close(.failed, exit: exit, reason: AttemptReason.displaced)
+    /// Releases the claim if the task runs again after such an end, and else closes it as `kind`.
+    private func ended(
+        _ end: AttemptEnd, as kind: TaskOutcome.Kind, exit: ExitStatus?, reason: String
+    ) -> Ending {
+        guard allocation.runsAgain(after: end) else {
+            return close(kind, exit: exit, reason: reason)
         }
+        let phase = end == .loss ? .lost : kind.phase
         return Ending(
-            row: row(.lost, exit: exit, reason: AttemptReason.displaced),
-            settlement: release(after: .loss, backoff: .zero))
-    }
-
-    private func lost(exit: ExitStatus?, reason: String) -> Ending {
-        guard allocation.runsAgain(after: .loss) else {
-            return close(.lost, exit: exit, reason: reason)
-        }
-        return Ending(
-            row: row(.lost, reason: reason), settlement: release(after: .loss, backoff: .zero))
+            row: row(phase, exit: kind == .lost ? nil : exit, reason: reason),
+            settlement: release(after: end, backoff: end == .loss ? .zero : backoff))
     }
 
     /// The claim no longer belongs to this node, so the lock is not told.
@@ -159,16 +134,10 @@ struct AttemptReport {
     // MARK: Table and lock
 
     private func close(_ kind: TaskOutcome.Kind, exit: ExitStatus?, reason: String) -> Ending {
-        let phase: AttemptRow.Phase =
-            switch kind {
-            case .complete: .complete
-            case .failed: .failed
-            case .canceled: .canceled
-            case .lost: .lost
-            }
-        let outcome = TaskOutcome(kind: kind, exit: exit, reason: outputs.attached(to: reason))
+        let outcome = TaskOutcome(
+            kind: kind, exit: exit, reason: OutcomeReason(reason, outputs: outputs))
         return Ending(
-            row: row(phase, exit: exit, reason: reason),
+            row: row(kind.phase, exit: exit, reason: reason),
             settlement: .lock(.close(allocation.id.task, allocation.id.token, outcome)))
     }
 
@@ -176,7 +145,8 @@ struct AttemptReport {
         .lock(.release(allocation.id.task, allocation.id.token, after: end, notBefore: backoff))
     }
 
-    private func row(
+    /// Writes the attempt's row.
+    func row(
         _ phase: AttemptRow.Phase, exit: ExitStatus? = nil, hasRun: Bool = true, reason: String = ""
     ) -> [Action] {
         let id = allocation.id
@@ -185,8 +155,8 @@ struct AttemptReport {
         row.count = allocation.claim.count
         if !hasRun, row.count.used > 0 { row.count.used -= 1 }
         row.exit = exit
-        row.reason = outputs.attached(
-            to: AttemptReason.joining(reason, note: allocation.note, exit: exit))
+        row.reason = OutcomeReason(
+            AttemptReason.joining(reason, note: allocation.note, exit: exit), outputs: outputs)
         row.claimed = allocation.claimed
         row.started = allocation.started
         if phase.isTerminal {
@@ -225,18 +195,10 @@ struct AttemptReport {
 extension TaskRecord {
     /// The outcome that the newest attempt has reported, if no other attempt is to follow.
     var reportedOutcome: TaskOutcome? {
-        guard let attempt = latestAttempt, !runsAgain else { return nil }
-        switch attempt.phase {
-        case .complete:
-            return TaskOutcome(kind: .complete, exit: attempt.exit, reason: attempt.reason)
-        case .canceled:
-            return TaskOutcome(kind: .canceled, exit: attempt.exit, reason: attempt.reason)
-        case .failed:
-            return TaskOutcome(kind: .failed, exit: attempt.exit, reason: attempt.reason)
-        case .lost:
-            return TaskOutcome(kind: .lost, reason: attempt.reason)
-        case .claimed, .starting, .running:
-            return nil
-        }
+        guard let attempt = latestAttempt, !runsAgain,
+            let kind = TaskOutcome.Kind.allCases.first(where: { $0.phase == attempt.phase })
+        else { return nil }
+        return TaskOutcome(
+            kind: kind, exit: kind == .lost ? nil : attempt.exit, reason: attempt.reason)
     }
 }

@@ -217,7 +217,7 @@ struct ContainerSupervisor: Sendable {
             return [add(allocation), markEnded(allocation)] + ending.actions
         }
         let waited = StageTimes.queued(allocation, table)
-        let actions = [add(allocation)] + waited + AttemptReport(allocation, context).claimed()
+        let actions = [add(allocation)] + waited + AttemptReport(allocation, context).row(.claimed)
         let requests = waits.add(claim.id, for: allocation.spec, context.storedTrees)
         return actions + (requests.isEmpty ? create(claim.id, at: context.now) : requests)
     }
@@ -272,7 +272,7 @@ struct ContainerSupervisor: Sendable {
         allocation.signals = []
         allocations[id] = allocation
         var actions: [Action] = starting.signals.map { .container(id, .signal($0)) }
-        actions += AttemptReport(allocation, context).running()
+        actions += AttemptReport(allocation, context).row(.running)
         actions += StageTimes.started(allocation, context)
         if let timeout = allocation.spec.timeout {
             actions.append(.timer(.supervisor(.timedOut(id)), due: context.now + timeout))

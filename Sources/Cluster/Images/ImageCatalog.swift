@@ -16,14 +16,6 @@ package struct ImageEntry: Hashable, Sendable {
     /// The highest stamp: nobody can push a name out of reach by one.
     package static let stampMax: UInt64 = 1 << 56
 
-    /// Makes an entry.
-    package init(digest: ImageDigest?, sizeBytes: UInt64, stamp: UInt64, node: NodeID) {
-        self.digest = digest
-        self.sizeBytes = sizeBytes
-        self.stamp = stamp
-        self.node = node
-    }
-
     /// A total order over all entries of a name: by stamp, then by everything else.
     func isNewer(than other: ImageEntry) -> Bool {
         if stamp != other.stamp { return stamp > other.stamp }

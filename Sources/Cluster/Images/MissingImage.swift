@@ -6,23 +6,12 @@ import Model
 enum MissingImage {
     private static let remedy = "start a node that has it, or import or pull it again"
 
-    /// The reason of an attempt whose image could not be fetched; every version writes this form.
-    static func text(_ image: ImageDigest, _ cause: String) -> String {
-        "the image \(image.short) can't be had: \(cause)"
-    }
-
     /// What a task that has not started lacks; `nil` when its image is not known to be missing.
     ///
-    /// - Parameters:
-    ///   - record: The task.
-    ///   - failures: Why a node's own fetches failed; these come before the last attempt.
-    /// - Returns: The image's name, the cause and the remedy.
+    /// `failures` says why a node's own fetches failed; these come before the last attempt.
     static func wait(of record: TaskRecord, failures: [ImageDigest: String]) -> WaitReason? {
         guard case .image(let name, let image?) = record.spec.rootfs else { return nil }
-        let prefix = text(image, "")
-        let last = record.attempts.last { $0.phase.isTerminal }
-        let reason = AttemptOutputs.split(last?.reason ?? "").text
-        let written = reason.hasPrefix(prefix) ? String(reason.dropFirst(prefix.count)) : nil
+        let written = record.attempts.last { $0.phase.isTerminal }.flatMap { cause(image, in: $0) }
         guard let cause = failures[image] ?? written else { return nil }
         return WaitReason(
             .fetch, "the image \(name) (\(image.short)) is missing: \(cause)", remedy: remedy)
@@ -37,7 +26,11 @@ enum MissingImage {
     static func timeWaited(by record: TaskRecord) -> Duration {
         guard let image = record.spec.rootfs.imageDigest else { return .zero }
         let count = record.attempts.reversed().prefix { $0.started == nil }
-            .count { $0.reason.hasPrefix(text(image, "")) }
+            .count { cause(image, in: $0) != nil }
         return (0..<count).dropLast().reduce(.zero) { $0 + RestartBackoff.delay(doublings: $1) }
+    }
+
+    private static func cause(_ image: ImageDigest, in row: AttemptRow) -> String? {
+        if case .imageMissing(image.short, let cause) = row.reason.cause { cause } else { nil }
     }
 }

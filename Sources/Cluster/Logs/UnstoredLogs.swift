@@ -39,7 +39,7 @@ extension TaskRecord {
     func outputs(of token: FencingToken) -> AttemptOutputs {
         let reported = attempts.last { $0.token == token }?.outputs ?? AttemptOutputs()
         guard reported.isEmpty, let close, close.token == token else { return reported }
-        return AttemptOutputs.split(close.outcome.reason).outputs
+        return close.outcome.reason.outputs
     }
 
     /// Whether this is a chunk whose attempt succeeded without writing any output.

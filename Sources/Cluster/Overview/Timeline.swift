@@ -121,7 +121,7 @@ package struct Timeline: Sendable {
             add(
                 Attempt(
                     record: owner, chunk: chunk, node: row.node, number: Int(row.count.used),
-                    state: hasEnded && !row.phase.isTerminal ? .lost : TaskState(row.phase),
+                    state: hasEnded && !row.phase.isTerminal ? .lost : row.phase.state,
                     start: start, end: hasEnded ? max(end ?? start, start) : nil,
                     isEndEstimated: hasEnded && row.ended == nil))
         }
@@ -146,7 +146,7 @@ package struct Timeline: Sendable {
             add(
                 Attempt(
                     record: array, chunk: chunk, node: node, number: Int(result.count.used),
-                    state: TaskState(result.end.kind), start: start,
+                    state: result.end.kind.phase.state, start: start,
                     end: max(result.ended ?? start, start), isEndEstimated: result.ended == nil))
         }
     }
@@ -174,27 +174,5 @@ package struct Timeline: Sendable {
 
     private func overlaps(from start: WallTime, to end: WallTime?) -> Bool {
         start <= query.period.upperBound && end.map { $0 >= query.period.lowerBound } ?? true
-    }
-}
-
-extension TaskState {
-    fileprivate init(_ phase: AttemptRow.Phase) {
-        switch phase {
-        case .claimed, .starting: self = .claimed
-        case .running: self = .running
-        case .lost: self = .lost
-        case .canceled: self = .canceled
-        case .failed: self = .failed
-        case .complete: self = .complete
-        }
-    }
-
-    fileprivate init(_ kind: TaskOutcome.Kind) {
-        switch kind {
-        case .complete: self = .complete
-        case .failed: self = .failed
-        case .canceled: self = .canceled
-        case .lost: self = .lost
-        }
     }
 }

@@ -48,8 +48,9 @@ extension Node {
             perform(supervisor.arrived(.image(image), trees.stored, at: now), at: now, emit: emit)
         case .unavailable(let image, let reason):
             // Nothing has run. Another node may have the image, or this one may get it later.
+            let cause = OutcomeReason.Cause.imageMissing(digest: image.short, reason)
             for id in supervisor.imageFailed(image) {
-                container(id, .vanished(MissingImage.text(image, reason)), at: now, emit: emit)
+                container(id, .vanished(cause.text), at: now, emit: emit)
             }
         case .named(let request): emit(.reply(request, .accepted))
         case .copied(let request, let copies): emit(.reply(request, .imageCopies(copies)))

@@ -89,7 +89,7 @@ struct RunRules {
             !wasPaused && timetable.next(after: last).map { zone.instant(of: $0) <= time } == true
         let missed = isLastMissed ? count : count - 1
         if missed > 0 || deadline(after: dueTime).map({ $0 <= time }) == true {
-            let cause: RunSkip.Cause =
+            let cause: OutcomeReason.Skip =
                 wasBlocked(since: dueTime) ? .overlap : missed > 0 ? .missed : .deadline
             return skip(cause, count: max(missed, 1), from: run)
         }
@@ -132,8 +132,9 @@ struct RunRules {
             }
     }
 
-    private func skip(_ cause: RunSkip.Cause, count: UInt64, from run: TaskRecord) -> RunVerdict {
-        .skip(RunSkip(cause, count: min(count, gap(from: run) ?? count)))
+    private func skip(_ why: OutcomeReason.Skip, count: UInt64, from run: TaskRecord) -> RunVerdict
+    {
+        .skip(RunSkip(why, count: min(count, gap(from: run) ?? count)))
     }
 
     /// How many runs a skip may cover before it meets one that has a record or was collected.

@@ -120,7 +120,7 @@ struct Schedules: Sendable {
                 return (true, skip.outcome)
             }
             let reason = "the node that claimed it was lost, and it is too late to run it again"
-            return (true, TaskOutcome(kind: .lost, reason: reason))
+            return (true, TaskOutcome(kind: .lost, reason: OutcomeReason(reason)))
         }
     }
 

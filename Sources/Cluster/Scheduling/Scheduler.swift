@@ -257,7 +257,7 @@ struct Scheduler: Sendable {
         guard let record, isUsable else { return [release] }
         if var outcome = record.reportedOutcome {
             if mutation.isOn(.closesWithoutOutputs) {
-                outcome.reason = AttemptOutputs.split(outcome.reason).text
+                outcome.reason = OutcomeReason(outcome.reason.text)
             }
             // The last holder reported an end, and was lost before the lock heard of it. Running
             // the task again, or calling it canceled, would undo what a client may have read.

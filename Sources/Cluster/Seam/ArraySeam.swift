@@ -8,12 +8,6 @@ package struct ArrayStatus: Hashable, Sendable {
     package var counts: [TaskState: Int]
     /// Why no more chunks start, if the array was stopped before its last one.
     package var stopReason: String?
-
-    /// Makes a status.
-    package init(counts: [TaskState: Int], stopReason: String? = nil) {
-        self.counts = counts
-        self.stopReason = stopReason
-    }
 }
 
 /// Names a chunk of an array.
@@ -38,11 +32,4 @@ package struct DependencyStatus: Hashable, Sendable {
     package var parentState: TaskState?
     /// Whether the parent's committed outcome lets the task start.
     package var isMet: Bool
-
-    /// Makes a status.
-    package init(dependency: Dependency, parentState: TaskState?, isMet: Bool) {
-        self.dependency = dependency
-        self.parentState = parentState
-        self.isMet = isMet
-    }
 }

@@ -143,6 +143,8 @@ package struct Refusal: Error, Hashable, Sendable {
         case notFound
         /// The state of the thing forbids it.
         case conflict
+        /// A conflict: the task takes no input, or takes none any more.
+        case noInput
         /// A queue or table is at its bound; try again later.
         case overloaded
         /// The disk refused the write.

@@ -159,24 +159,19 @@ package struct TaskStatus: Hashable, Sendable {
 
     /// Makes a status.
     package init(
-        id: TaskID, state: TaskState, spec: TaskSpec, node: NodeID? = nil,
-        nodeName: String? = nil, exit: ExitStatus? = nil, attempt: Int,
-        token: FencingToken? = nil, isCancelRequested: Bool, isUnconfirmed: Bool,
-        submitted: WallTime, started: WallTime? = nil, ended: WallTime? = nil, reason: String
+        id: TaskID, state: TaskState, spec: TaskSpec, node: NodeID? = nil, exit: ExitStatus? = nil,
+        attempt: Int, isCancelRequested: Bool, isUnconfirmed: Bool, submitted: WallTime,
+        reason: String
     ) {
         self.id = id
         self.state = state
         self.spec = spec
         self.node = node
-        self.nodeName = nodeName
         self.exit = exit
         self.attempt = attempt
-        self.token = token
         self.isCancelRequested = isCancelRequested
         self.isUnconfirmed = isUnconfirmed
         self.submitted = submitted
-        self.started = started
-        self.ended = ended
         self.reason = reason
     }
 }

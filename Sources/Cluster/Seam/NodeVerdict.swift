@@ -10,12 +10,4 @@ package struct NodeVerdict: Hashable, Sendable {
     package var reason: String
     /// What is ahead of the task in the cluster's queue; the same for all nodes, and `nil` if nothing is.
     package var ahead: String?
-
-    /// Makes a verdict.
-    package init(node: NodeID, name: String, reason: String, ahead: String? = nil) {
-        self.node = node
-        self.name = name
-        self.reason = reason
-        self.ahead = ahead
-    }
 }

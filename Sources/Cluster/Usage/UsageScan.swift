@@ -127,14 +127,9 @@ package struct UsageScan: Sendable {
 
     /// The states of the members of a chunk that has ended, as `ArrayProgress` counts them.
     private static func members(of outcome: TaskOutcome, count: Int) -> [TaskState: Int] {
-        switch outcome.kind {
-        case .complete: return [.complete: count]
-        case .canceled: return [.canceled: count]
-        case .lost: return [.lost: count]
-        case .failed:
-            let bitmap = AttemptOutputs.split(outcome.reason).outputs.failedMembers
-            let failed = bitmap.map { (0..<count).count(where: $0.contains) } ?? 0
-            return failed == 0 ? [.failed: count] : [.failed: failed, .complete: count - failed]
-        }
+        guard outcome.kind == .failed else { return [outcome.kind.phase.state: count] }
+        let bitmap = outcome.reason.outputs.failedMembers
+        let failed = bitmap.map { (0..<count).count(where: $0.contains) } ?? 0
+        return failed == 0 ? [.failed: count] : [.failed: failed, .complete: count - failed]
     }
 }

@@ -286,16 +286,23 @@ package struct ErrorBody: Codable, Hashable, Sendable {
     package struct Content: Codable, Hashable, Sendable {
         /// A fixed word for programs.
         package var code: String
+        /// A finer word, or else `code` again; absent before version 0.3.0.
+        package var subcode: String?
         /// What is wrong and what to do, for people.
         package var message: String
     }
+
+    /// The subcode for a route that the node does not have.
+    package static let unknownPath = "unknown_path"
+    /// The subcode for a task that takes no input, or takes none any more.
+    package static let noInput = "no_input"
 
     /// Code and message.
     package var error: Content
 
     /// Makes an error.
-    package init(code: String, message: String) {
-        error = Content(code: code, message: message)
+    package init(code: String, subcode: String? = nil, message: String) {
+        error = Content(code: code, subcode: subcode, message: message)
     }
 }
 

@@ -36,7 +36,7 @@ struct APIMiddleware: RouterMiddleware {
         } catch let refusal as Refusal {
             return try answer(
                 APIMiddleware.status(of: refusal.code), APIMiddleware.word(for: refusal.code),
-                refusal.message)
+                refusal.message, subcode: refusal.code == .noInput ? ErrorBody.noInput : nil)
         } catch let invalid as InvalidInput {
             return try answer(.badRequest, "invalid", invalid.description)
         } catch is CancellationError {
@@ -64,7 +64,8 @@ struct APIMiddleware: RouterMiddleware {
                 return response
             }
             return try answer(
-                .notFound, "not_found", "unknown path \(path); see \(APIPaths.description)")
+                .notFound, "not_found", "unknown path \(path); see \(APIPaths.description)",
+                subcode: ErrorBody.unknownPath)
         case .contentTooLarge:
             return try answer(
                 .contentTooLarge, "too_large",
@@ -82,16 +83,17 @@ struct APIMiddleware: RouterMiddleware {
     }
 
     private func answer(
-        _ status: HTTPResponse.Status, _ code: String, _ message: String
+        _ status: HTTPResponse.Status, _ code: String, _ message: String, subcode: String? = nil
     ) throws -> Response {
-        try .json(ErrorBody(code: code, message: message), status: status)
+        let body = ErrorBody(code: code, subcode: subcode ?? code, message: message)
+        return try .json(body, status: status)
     }
 
     private static func status(of code: Refusal.Code) -> HTTPResponse.Status {
         switch code {
         case .invalid, .badToken: .badRequest
         case .notFound: .notFound
-        case .conflict: .conflict
+        case .conflict, .noInput: .conflict
         case .overloaded: .tooManyRequests
         case .storage: HTTPResponse.Status(code: 507, reasonPhrase: "Insufficient Storage")
         case .unreachable, .unavailable, .leaving: .serviceUnavailable
@@ -102,6 +104,7 @@ struct APIMiddleware: RouterMiddleware {
         switch code {
         case .notFound: "not_found"
         case .badToken: "bad_token"
+        case .noInput: "conflict"
         case .invalid, .conflict, .overloaded, .storage, .unreachable, .unavailable, .leaving:
             code.rawValue
         }

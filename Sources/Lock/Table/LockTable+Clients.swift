@@ -96,7 +96,7 @@ extension LockResult {
     var sizeBytes: Int {
         switch self {
         case .opened(let kept, _, _): 24 + 32 * kept.count
-        case .closed(let outcome, _): 32 + outcome.reason.utf8.count
+        case .closed(let outcome, _): 32 + outcome.reason.bytes.count
         case .held: 48
         case .granted: 32
         case .succeeds, .resting, .done, .collected, .noSession, .alive, .full, .overtaken: 16

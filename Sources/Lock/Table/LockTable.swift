@@ -232,7 +232,7 @@ extension LockTable.Entry {
         switch self {
         case .held: 100
         case .open: 76
-        case .closed(let outcome, _, _): 80 + outcome.reason.utf8.count
+        case .closed(let outcome, _, _): 80 + outcome.reason.bytes.count
         }
     }
 

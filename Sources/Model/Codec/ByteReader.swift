@@ -124,6 +124,13 @@ public struct ByteReader: Sendable {
         return bytes[position...]
     }
 
+    /// Reads a signed number that fits in 32 bits, such as an exit code.
+    @inlinable
+    public mutating func signed32() throws(CodecError) -> Int32 {
+        guard let value = Int32(exactly: try signed()) else { throw .outOfBounds }
+        return value
+    }
+
     /// Reads a counted run of bytes, at most `bound` of them.
     @inlinable
     public mutating func blob(max bound: Int) throws(CodecError) -> ArraySlice<UInt8> {

@@ -1,4 +1,14 @@
-extension NodeID: WireCodable {
+/// An identifier that is written as its bits.
+public protocol WireIdentifier {
+    /// The type of the bits.
+    associatedtype Bits
+    /// The bits.
+    var value: Bits { get }
+    /// Makes an identifier from its bits.
+    init(_ value: Bits)
+}
+
+extension WireIdentifier where Bits == Wide128 {
     /// Writes sixteen bytes.
     @inlinable
     public func encode(into writer: inout ByteWriter) { writer.wide(value) }
@@ -7,25 +17,7 @@ extension NodeID: WireCodable {
     public init(from reader: inout ByteReader) throws(CodecError) { self.init(try reader.wide()) }
 }
 
-extension ClusterID: WireCodable {
-    /// Writes sixteen bytes.
-    @inlinable
-    public func encode(into writer: inout ByteWriter) { writer.wide(value) }
-    /// Reads sixteen bytes.
-    @inlinable
-    public init(from reader: inout ByteReader) throws(CodecError) { self.init(try reader.wide()) }
-}
-
-extension TaskID: WireCodable {
-    /// Writes sixteen bytes.
-    @inlinable
-    public func encode(into writer: inout ByteWriter) { writer.wide(value) }
-    /// Reads sixteen bytes.
-    @inlinable
-    public init(from reader: inout ByteReader) throws(CodecError) { self.init(try reader.wide()) }
-}
-
-extension BootID: WireCodable {
+extension WireIdentifier where Bits == UInt64 {
     /// Writes eight bytes.
     @inlinable
     public func encode(into writer: inout ByteWriter) { writer.fixed64(value) }
@@ -36,27 +28,12 @@ extension BootID: WireCodable {
     }
 }
 
-extension MachineID: WireCodable {
-    /// Writes eight bytes.
-    @inlinable
-    public func encode(into writer: inout ByteWriter) { writer.fixed64(value) }
-    /// Reads eight bytes.
-    @inlinable
-    public init(from reader: inout ByteReader) throws(CodecError) {
-        self.init(try reader.fixed64())
-    }
-}
-
-extension SessionID: WireCodable {
-    /// Writes eight bytes.
-    @inlinable
-    public func encode(into writer: inout ByteWriter) { writer.fixed64(value) }
-    /// Reads eight bytes.
-    @inlinable
-    public init(from reader: inout ByteReader) throws(CodecError) {
-        self.init(try reader.fixed64())
-    }
-}
+extension NodeID: WireCodable, WireIdentifier {}
+extension ClusterID: WireCodable, WireIdentifier {}
+extension TaskID: WireCodable, WireIdentifier {}
+extension BootID: WireCodable, WireIdentifier {}
+extension MachineID: WireCodable, WireIdentifier {}
+extension SessionID: WireCodable, WireIdentifier {}
 
 extension BirthDot: WireCodable {
     /// Writes the origin, then the sequence.
@@ -144,7 +121,7 @@ extension TaskOutcome: WireCodable {
             writer.signed(Int64(exit.code))
             writer.bool(exit.wasOutOfMemory)
         }
-        writer.string(reason)
+        reason.encode(into: &writer)
     }
 
     /// Reads kind, exit status if any, and reason.
@@ -153,10 +130,8 @@ extension TaskOutcome: WireCodable {
         guard let kind = Kind(rawValue: try reader.byte()) else { throw .malformed }
         var exit: ExitStatus?
         if try reader.bool() {
-            guard let code = Int32(exactly: try reader.signed()) else { throw .outOfBounds }
-            exit = ExitStatus(code: code, wasOutOfMemory: try reader.bool())
+            exit = ExitStatus(code: try reader.signed32(), wasOutOfMemory: try reader.bool())
         }
-        let reason = try reader.string(max: TaskOutcome.reasonSizeBytesMax)
-        self.init(kind: kind, exit: exit, reason: reason)
+        self.init(kind: kind, exit: exit, reason: try OutcomeReason(from: &reader))
     }
 }

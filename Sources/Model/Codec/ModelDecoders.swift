@@ -34,6 +34,7 @@ package enum ModelDecoders {
         ByteDecoder(MemberIndices.self),
         ByteDecoder(NodeDrain.self, .settled),
         ByteDecoder(NodeID.self),
+        ByteDecoder(OutcomeReason.self),
         ByteDecoder(PeerAddress.self),
         ByteDecoder(ResourceCounts.self),
         ByteDecoder(ResourceUsage.self),
@@ -51,13 +52,14 @@ package enum ModelDecoders {
         ByteDecoder(UnixAccount.self),
         ByteDecoder(UsageSample.self),
         ByteDecoder(WallTime.self),
-        ByteDecoder(text: "Model.AttemptOutputs, text") { reason in
-            let (text, outputs) = AttemptOutputs.split(reason)
-            return outputs.attached(to: text)
-        },
         ByteDecoder(text: "Model.ContainerID, text") { ContainerID($0)?.description },
         ByteDecoder(text: "Model.ImageDigest, text") { ImageDigest($0)?.description },
         ByteDecoder(text: "Model.ImageName, text") { ImageName($0)?.description },
+        ByteDecoder(text: "Model.OutcomeReason, text") {
+            let read = OutcomeReason(stored: $0)
+            let written = OutcomeReason(read.cause?.text ?? read.text, outputs: read.outputs)
+            return String(decoding: written.bytes, as: UTF8.self)
+        },
         ByteDecoder(text: "Model.PeerAddress, text") { PeerAddress($0)?.description },
         ByteDecoder(text: "Model.TaskID, text") { TaskID($0)?.description },
         ByteDecoder("Model.FrameSplitter", .unwritten, frames),

@@ -147,7 +147,7 @@ extension ExecSessionReply: WireCodable {
             writer.byte(4)
         case .refused(let refusal, let reason):
             writer.byte(5)
-            writer.byte(refusal.rawValue)
+            writer.byte((refusal == .noInput ? .gone : refusal).rawValue)
             writer.string(ExecSessionReply.cut(reason))
         }
     }
@@ -170,10 +170,11 @@ extension ExecSessionReply: WireCodable {
         case 3: self = .taken(upTo: try reader.varint())
         case 4: self = .done
         case 5:
-            guard let refusal = ExecSessionRefusal(rawValue: try reader.byte()) else {
-                throw .malformed
-            }
-            self = .refused(refusal, try reader.string(max: ExecSessionReply.textSizeBytesMax))
+            guard let refusal = ExecSessionRefusal(rawValue: try reader.byte()), refusal != .noInput
+            else { throw .malformed }
+            let text = try reader.string(max: ExecSessionReply.textSizeBytesMax)
+            // Released nodes have no byte for `noInput`: it is a `gone` that has this word.
+            self = .refused(refusal == .gone && text.contains("input") ? .noInput : refusal, text)
         default: throw .malformed
         }
     }
@@ -182,10 +183,9 @@ extension ExecSessionReply: WireCodable {
         switch try reader.byte() {
         case 0: return nil
         case 1:
-            guard let code = Int32(exactly: try reader.signed()) else { throw .outOfBounds }
-            return .exited(code)
+            return .exited(try reader.signed32())
         case 2:
-            guard let code = Int32(exactly: try reader.signed()) else { throw .outOfBounds }
+            let code = try reader.signed32()
             let message = try reader.string(max: textSizeBytesMax)
             return .failed(ContainerFailure(code: code, message: message))
         default: throw .malformed

@@ -116,6 +116,8 @@ package enum ExecSessionRefusal: UInt8, Hashable, Sendable {
     case overloaded = 2
     /// The command makes no sense.
     case invalid = 3
+    /// The task takes no input, or takes none any more.
+    case noInput
 }
 
 /// A run of output bytes of a call's program.

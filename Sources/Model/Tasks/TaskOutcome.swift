@@ -19,30 +19,14 @@ public struct TaskOutcome: Hashable, Sendable {
     public var kind: Kind
     /// What became of the process, when one ran.
     public var exit: ExitStatus?
-    /// Why, in words for a person; at most `reasonSizeBytesMax` bytes of UTF-8.
-    public var reason: String {
-        didSet { reason = TaskOutcome.cut(reason) }
-    }
+    /// Why, and what it has left.
+    public var reason: OutcomeReason
 
-    /// The longest reason that a record carries.
-    public static let reasonSizeBytesMax = 512
-
-    /// How the reason begins when an attempt ran for longer than it may.
-    public static let runTimeIsUp = "used up its run time"
-
-    /// Makes an outcome; a longer reason is cut at a character boundary.
-    public init(kind: Kind, exit: ExitStatus? = nil, reason: String = "") {
+    /// Makes an outcome.
+    public init(kind: Kind, exit: ExitStatus? = nil, reason: OutcomeReason = "") {
         self.kind = kind
         self.exit = exit
-        self.reason = TaskOutcome.cut(reason)
-    }
-
-    /// As much of a reason as a record carries, cut between two characters.
-    public static func cut(_ reason: String) -> String {
-        guard reason.utf8.count > reasonSizeBytesMax else { return reason }
-        var kept = reason.prefix(reasonSizeBytesMax)
-        while kept.utf8.count > reasonSizeBytesMax { kept.removeLast() }
-        return String(kept)
+        self.reason = reason
     }
 }
 

@@ -99,7 +99,7 @@ final class ExecSessions: @unchecked Sendable {
         guard let pump else {
             let kind = Files.text(ContainerPaths(id, configuration).inputMark)
             return .refused(
-                .gone,
+                .noInput,
                 kind == nil
                     ? "the task does not accept input; run it with --stdin or --tty"
                     : "the task's input was closed when the daemon on its node restarted")

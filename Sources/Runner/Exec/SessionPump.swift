@@ -149,7 +149,7 @@ final class SessionPump: @unchecked Sendable {
 
     private static let gone = ExecSessionReply.refused(.gone, "the session has ended")
     private static let abandoned = ExecSessionReply.refused(
-        .gone, "the task's input was closed because no client was attached for too long")
+        .noInput, "the task's input was closed because no client was attached for too long")
 
     private func read(
         from place: UInt64, _ wait: Duration, _ answer: @escaping Answer

@@ -91,12 +91,12 @@ struct WorkFolder: Sendable {
         guard let text = Files.text(resultFile), text.utf8.last == UInt8(ascii: ".") else {
             return nil
         }
-        return AttemptOutputs.split(String(text.dropLast())).outputs
+        return OutcomeReason(stored: String(text.dropLast())).outputs
     }
 
     /// Records the stored outputs if the disk has room; a final dot marks the record as whole.
     func record(_ outputs: AttemptOutputs) {
-        try? Files.write(Array((outputs.attached(to: "") + ".").utf8), to: resultFile)
+        try? Files.write(OutcomeReason("", outputs: outputs).bytes + ".".utf8, to: resultFile)
     }
 
     /// An error's message, with paths as the task sees them.

@@ -19,16 +19,15 @@ package struct ChunkResult: Hashable, Sendable {
     private var files: FileTree?
     private var log: FileTree?
     /// The outcome's reason without the trees, which take twice the room as text.
-    private var remark = ""
+    private var remark: OutcomeReason = ""
 
     /// Makes a result that says nothing about an attempt.
     package init(_ outcome: TaskOutcome) {
-        var (text, outputs) = AttemptOutputs.split(outcome.reason)
+        var outputs = outcome.reason.outputs
         (end, exit) = (ChunkEnd(outcome.kind), outcome.exit)
         swap(&files, &outputs.files)
         swap(&log, &outputs.log)
-        if !outputs.isEmpty { text = outputs.attached(to: text) }
-        remark = text
+        remark = OutcomeReason(outcome.reason.text, outputs: outputs)
     }
 
     /// The result of a closed chunk; `nil` for an open one, and one that was stopped before it ran.
@@ -45,15 +44,15 @@ package struct ChunkResult: Hashable, Sendable {
 
     /// What the chunk left in the blob store, and which of its members failed.
     package var outputs: AttemptOutputs {
-        var outputs = AttemptOutputs.split(remark).outputs
+        var outputs = remark.outputs
         (outputs.files, outputs.log) = (files, log)
         return outputs
     }
 
     /// The committed outcome.
     package var outcome: TaskOutcome {
-        let reason = outputs.attached(to: AttemptOutputs.split(remark).text)
-        return TaskOutcome(kind: end.kind, exit: exit, reason: reason)
+        TaskOutcome(
+            kind: end.kind, exit: exit, reason: OutcomeReason(remark.text, outputs: outputs))
     }
 
     /// Whether this result replaces another one of the same chunk; a total order.
@@ -146,7 +145,7 @@ extension ChunkResult {
         usage?.encode(into: &writer)
         files?.encode(into: &writer)
         log?.encode(into: &writer)
-        if !remark.isEmpty { writer.string(remark) }
+        if !remark.isEmpty { remark.encode(into: &writer) }
     }
 
     /// Reads an entry.
@@ -156,8 +155,7 @@ extension ChunkResult {
         end = ChunkEnd(lowBitsOf: head)
         if has(.exitZero) { exit = ExitStatus(code: 0) }
         if has(.exit) {
-            guard let code = Int32(exactly: try reader.signed()) else { throw .outOfBounds }
-            exit = ExitStatus(code: code, wasOutOfMemory: try reader.bool())
+            exit = ExitStatus(code: try reader.signed32(), wasOutOfMemory: try reader.bool())
         }
         if has(.token) {
             let generation = try reader.varint32()
@@ -179,6 +177,6 @@ extension ChunkResult {
         if has(.usage) { usage = try ResourceUsage(from: &reader) }
         if has(.files) { files = try FileTree(from: &reader) }
         if has(.log) { log = try FileTree(from: &reader) }
-        if has(.remark) { remark = try reader.string(max: TaskOutcome.reasonSizeBytesMax) }
+        if has(.remark) { remark = try OutcomeReason(from: &reader) }
     }
 }

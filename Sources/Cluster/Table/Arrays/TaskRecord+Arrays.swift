@@ -86,7 +86,7 @@ extension TaskRecord {
         delta.close = Close(outcome: outcome, token: result.token, time: time)
         if let token = result.token {
             var row = AttemptRow(
-                token: token, session: .none, node: result.node ?? .none, phase: result.end.phase)
+                token: token, session: .none, node: result.node ?? .none, phase: outcome.kind.phase)
             (row.count, row.exit, row.reason) = (result.count, outcome.exit, outcome.reason)
             (row.claimed, row.started, row.ended) = (result.started, result.started, result.ended)
             row.usage = result.usage
@@ -95,16 +95,5 @@ extension TaskRecord {
         var record = self
         _ = record.join(delta)
         return record
-    }
-}
-
-extension ChunkEnd {
-    fileprivate var phase: AttemptRow.Phase {
-        switch self {
-        case .stopped: .canceled
-        case .lost: .lost
-        case .failed: .failed
-        case .complete: .complete
-        }
     }
 }

@@ -59,9 +59,9 @@ package struct AttemptRow: Hashable, Sendable {
     /// The process's exit, once there is one.
     package var exit: ExitStatus?
     /// Why it is in this phase, when there is more to say.
-    package var reason: String {
+    package var reason: OutcomeReason {
         get { remarks?.content.reason ?? "" }
-        set { remark { $0.reason = TaskOutcome.cut(newValue) } }
+        set { remark { $0.reason = newValue } }
     }
     /// When it was claimed.
     package var claimed: WallTime? {
@@ -96,7 +96,7 @@ package struct AttemptRow: Hashable, Sendable {
 
     /// What there is to say about few attempts, or about ended ones alone.
     fileprivate struct Remarks: Hashable, Sendable {
-        var reason = ""
+        var reason: OutcomeReason = ""
         var usage: ResourceUsage?
         var unknownTail: [UInt8] = []
     }
@@ -138,6 +138,32 @@ package struct AttemptRow: Hashable, Sendable {
     ) {
         self[keyPath: stored] = time?.milliseconds ?? 0
         if time == nil { times &= ~part } else { times |= part }
+    }
+}
+
+extension AttemptRow.Phase {
+    /// The state of a task that is in this phase, and does not run again.
+    var state: TaskState {
+        switch self {
+        case .claimed, .starting: .claimed
+        case .running: .running
+        case .lost: .lost
+        case .canceled: .canceled
+        case .failed: .failed
+        case .complete: .complete
+        }
+    }
+}
+
+extension TaskOutcome.Kind {
+    /// The phase of an attempt that ends its task in this way.
+    var phase: AttemptRow.Phase {
+        switch self {
+        case .lost: .lost
+        case .canceled: .canceled
+        case .failed: .failed
+        case .complete: .complete
+        }
     }
 }
 
@@ -187,7 +213,7 @@ extension AttemptRow.Remarks {
     /// What the remarks add to the fingerprint of their row.
     fileprivate var print: UInt64 {
         var sum: UInt64 = 0
-        if !reason.isEmpty { sum &+= Fingerprint.part(10, Fingerprint.of(Array(reason.utf8))) }
+        if !reason.isEmpty { sum &+= Fingerprint.part(10, Fingerprint.of(reason.bytes)) }
         if let usage {
             sum &+= Fingerprint.part(11, usage.cpuMicroseconds)
             sum &+= Fingerprint.part(12, usage.memoryPeakBytes)
@@ -201,7 +227,7 @@ extension AttemptRow.Remarks {
 
 extension AttemptRow: WireCodable {
     /// Which of the optional parts follow.
-    private enum Part {
+    enum Part {
         static let exit: UInt8 = 1
         static let outOfMemory: UInt8 = 2
         static let reason: UInt8 = 4
@@ -234,7 +260,7 @@ extension AttemptRow: WireCodable {
         row.byte(parts)
         if count != .first { count.encode(into: &row) }
         if let exit { row.signed(Int64(exit.code)) }
-        if !reason.isEmpty { row.string(reason) }
+        if !reason.isEmpty { reason.encode(into: &row) }
         var before: Int64 = 0
         func time(_ part: UInt8, _ milliseconds: Int64, _ row: inout ByteWriter) {
             guard times & part != 0 else { return }
@@ -249,7 +275,7 @@ extension AttemptRow: WireCodable {
     }
 
     /// The largest encoding of a row.
-    static let sizeBytesMax = 128 + TaskOutcome.reasonSizeBytesMax + UnknownFields.tailSizeBytesMax
+    static let sizeBytesMax = 128 + OutcomeReason.sizeBytesMax + UnknownFields.tailSizeBytesMax
 
     /// Reads all fields.
     package init(from reader: inout ByteReader) throws(CodecError) {
@@ -261,12 +287,10 @@ extension AttemptRow: WireCodable {
         let parts = try row.byte()
         if parts & Part.count != 0 { count = try AttemptCount(from: &row) }
         if parts & Part.exit != 0 {
-            guard let code = Int32(exactly: try row.signed()) else { throw .outOfBounds }
-            exit = ExitStatus(code: code, wasOutOfMemory: parts & Part.outOfMemory != 0)
+            exit = ExitStatus(
+                code: try row.signed32(), wasOutOfMemory: parts & Part.outOfMemory != 0)
         }
-        if parts & Part.reason != 0 {
-            reason = try row.string(max: TaskOutcome.reasonSizeBytesMax)
-        }
+        if parts & Part.reason != 0 { reason = try OutcomeReason(from: &row) }
         var before: Int64 = 0
         func time(_ part: UInt8, _ row: inout ByteReader) throws(CodecError) -> WallTime? {
             guard parts & part != 0 else { return nil }

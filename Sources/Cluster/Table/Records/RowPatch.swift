@@ -22,7 +22,7 @@ struct RowPatch: Hashable, Sendable {
     }
     /// What is new; what is absent is as it was.
     var exit: ExitStatus?
-    var reason: String?
+    var reason: OutcomeReason?
     /// Of a new attempt only, in milliseconds.
     var claimed: Int64?
     /// In milliseconds after the claim, or after no time at all.
@@ -124,17 +124,11 @@ struct RowPatch: Hashable, Sendable {
 }
 
 extension RowPatch: WireCodable {
-    private enum Part {
-        static let exit: UInt8 = 1
-        static let outOfMemory: UInt8 = 2
-        static let reason: UInt8 = 4
-        static let claimed: UInt8 = 8
-        static let started: UInt8 = 16
-        static let ended: UInt8 = 32
-        static let isNew: UInt8 = 64
-        static let node: UInt8 = 128
-    }
+    private typealias Part = AttemptRow.Part
 
+    /// Among the parts, in place of a row's `count`.
+    private static let newBit: UInt8 = 64
+    private static let nodeBit: UInt8 = 128
     /// Beside the phase: whether it is not the first attempt.
     private static let countBit: UInt8 = 8
     /// Beside the phase: whether it says what was used up.
@@ -148,7 +142,9 @@ extension RowPatch: WireCodable {
         if claimed != nil { parts |= Part.claimed }
         if started != nil { parts |= Part.started }
         if ended != nil { parts |= Part.ended }
-        if case .new(_, let node, _) = base { parts |= Part.isNew | (node == nil ? 0 : Part.node) }
+        if case .new(_, let node, _) = base {
+            parts |= Self.newBit | (node == nil ? 0 : Self.nodeBit)
+        }
         return parts
     }
 
@@ -169,7 +165,7 @@ extension RowPatch: WireCodable {
             if count != .first { count.encode(into: &writer) }
         }
         if let exit { writer.signed(Int64(exit.code)) }
-        if let reason { writer.string(reason) }
+        reason?.encode(into: &writer)
         for time in [claimed, started, ended] {
             if let time { writer.signed(time) }
         }
@@ -186,10 +182,10 @@ extension RowPatch: WireCodable {
         }
         self.phase = phase
         let isFirst = head & RowPatch.countBit == 0
-        if parts & Part.isNew != 0 {
+        if parts & Self.newBit != 0 {
             let token = try FencingToken(from: &reader)
             let key = AttemptRow.Key(token: token, session: try SessionID(from: &reader))
-            let node = parts & Part.node == 0 ? nil : try NodeID(from: &reader)
+            let node = parts & Self.nodeBit == 0 ? nil : try NodeID(from: &reader)
             let count = isFirst ? AttemptCount.first : try AttemptCount(from: &reader)
             guard isFirst || count != .first else { throw .notCanonical }
             base = .new(key, node: node, count: count)
@@ -198,12 +194,10 @@ extension RowPatch: WireCodable {
             base = .row(try reader.raw(4).reduce(0 as UInt32) { $0 << 8 | UInt32($1) })
         }
         if parts & Part.exit != 0 {
-            guard let code = Int32(exactly: try reader.signed()) else { throw .outOfBounds }
-            exit = ExitStatus(code: code, wasOutOfMemory: parts & Part.outOfMemory != 0)
+            exit = ExitStatus(
+                code: try reader.signed32(), wasOutOfMemory: parts & Part.outOfMemory != 0)
         }
-        if parts & Part.reason != 0 {
-            reason = try reader.string(max: TaskOutcome.reasonSizeBytesMax)
-        }
+        if parts & Part.reason != 0 { reason = try OutcomeReason(from: &reader) }
         if parts & Part.claimed != 0 { claimed = try reader.signed() }
         if parts & Part.started != 0 { started = try reader.signed() }
         if parts & Part.ended != 0 { ended = try reader.signed() }

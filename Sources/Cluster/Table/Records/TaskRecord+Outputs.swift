@@ -7,17 +7,15 @@ extension TaskRecord {
     /// task waited for a restart, or its holder's lease was over. The holder's row may even arrive
     /// after the close, so no rule for the closing node could keep them.
     var outcomeWithOutputs: TaskOutcome? {
-        guard var outcome, outcome.kind == .canceled else { return outcome }
-        let (text, committed) = AttemptOutputs.split(outcome.reason)
-        guard committed.isEmpty, let row = attempts.last(where: { $0.started != nil }) else {
-            return outcome
-        }
+        guard var outcome, outcome.kind == .canceled, outcome.reason.outputs.isEmpty,
+            let row = attempts.last(where: { $0.started != nil })
+        else { return outcome }
         var outputs = row.outputs
         // A chunk's result gives its log as that of the newest attempt.
         if row.token != latestAttempt?.token { outputs.log = nil }
         guard !outputs.isEmpty else { return outcome }
         outputs.isFromRow = true
-        outcome.reason = outputs.attached(to: text)
+        outcome.reason = OutcomeReason(outcome.reason.text, outputs: outputs)
         return outcome
     }
 }

@@ -26,7 +26,7 @@ package struct TaskRecord: Sendable {
         var unknownTail: [UInt8] = []
 
         /// About how many bytes the task takes in the lock's table.
-        var lockSizeBytes: Int { PartCost.lockEntrySizeBytes + outcome.reason.utf8.count }
+        var lockSizeBytes: Int { PartCost.lockEntrySizeBytes + outcome.reason.bytes.count }
     }
 
     /// The attempts that a record shows.
@@ -189,23 +189,9 @@ package struct TaskRecord: Sendable {
 
     /// The visible state, derived: outcome first, then the newest attempt.
     package var state: TaskState {
-        if let outcome {
-            switch outcome.kind {
-            case .complete: return .complete
-            case .failed: return .failed
-            case .canceled: return .canceled
-            case .lost: return .lost
-            }
-        }
+        if let outcome { return outcome.kind.phase.state }
         guard let attempt = latestAttempt else { return .queued }
-        switch attempt.phase {
-        case .claimed, .starting: return .claimed
-        case .running: return .running
-        case .lost: return runsAgain ? .queued : .lost
-        case .canceled: return .canceled
-        case .complete: return runsAgain ? .queued : .complete
-        case .failed: return runsAgain ? .queued : .failed
-        }
+        return attempt.end != nil && runsAgain ? .queued : attempt.phase.state
     }
 
     /// Whether the newest attempt has ended so that another one follows.

@@ -86,8 +86,7 @@ struct ArrayMember: Hashable, Sendable {
         switch end.cause {
         case .exited: status.reason = ""
         case .outOfMemory: status.reason = "out of memory"
-        case .timedOut:
-            status.reason = "\(TaskOutcome.runTimeIsUp) of \(status.spec.timeout?.seconds ?? 0) s"
+        case .timedOut: status.reason = OutcomeReason.Cause(timeoutOf: status.spec).message
         case .stopped: break
         }
     }

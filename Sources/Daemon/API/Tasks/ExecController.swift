@@ -41,7 +41,6 @@ struct ExecController: Sendable {
         }
         guard let status else { throw Refusal(.notFound, "there is no task \(context.id)") }
         guard status.spec.options.hasInput || status.spec.options.terminal != nil else {
-            // Clients stop reattaching when the message contains "input".
             throw Refusal(
                 .invalid, "task \(id) does not accept input; run it with --stdin or --tty")
         }
@@ -74,6 +73,7 @@ struct ExecController: Sendable {
         case .refused(.overloaded, let reason): throw Refusal(.overloaded, reason)
         case .refused(.invalid, let reason): throw Refusal(.invalid, reason)
         case .refused(.gone, let reason): throw Refusal(.conflict, reason)
+        case .refused(.noInput, let reason): throw Refusal(.noInput, reason)
         case .output, .taken, .done: throw Self.noResponse
         }
     }

@@ -79,7 +79,7 @@ struct TaskFinder: Sendable {
         case .task(let id): return id
         case .array(let id) where use == .attach:
             throw Refusal(
-                .conflict, "an array takes no input; follow its output with: client logs -f \(id)")
+                .noInput, "an array takes no input; follow its output with: client logs -f \(id)")
         case .array(let id):
             throw Refusal(
                 .conflict,
@@ -95,7 +95,7 @@ struct TaskFinder: Sendable {
     ) async throws -> TaskID {
         guard use != .attach else {
             throw Refusal(
-                .conflict,
+                .noInput,
                 "a member of an array takes no input; follow its output with: client logs -f "
                     + "\(member.name)")
         }

@@ -1,0 +1,44 @@
+import ControlAPI
+
+/// The node refused.
+///
+/// Versions 0.1.0 and 0.2.0 send no subcode. Only this type reads their messages instead.
+struct ServerError: Error {
+    var status: Int
+    var code: String
+    var message: String
+    var subcode: String?
+
+    /// Whether the node has no such route.
+    var isUnknownPath: Bool {
+        subcode == ErrorBody.unknownPath || status == 404 && wasWorded(APIPaths.description)
+    }
+
+    /// Whether the task takes no input, or takes none any more.
+    var isNoInput: Bool { subcode == ErrorBody.noInput || code == "conflict" && wasWorded("input") }
+
+    /// Whether the node knows no arrays or dependencies, and so refuses their fields.
+    var lacksArrays: Bool {
+        wasWorded("field spec.array;") || wasWorded("field spec.dependencies;")
+    }
+
+    private func wasWorded(_ words: String) -> Bool { subcode == nil && message.contains(words) }
+}
+
+extension Connection {
+    /// What to say when the node is too old to do something, such as `transfer files`.
+    func upgradeAdvice(for action: String) -> String {
+        "the node at \(name) runs a version that cannot \(action); upgrade the daemon on every node"
+    }
+
+    /// Makes a request that an older daemon does not know, and then says to upgrade it.
+    func askNewRoute<Answer>(for action: String, _ ask: () async throws -> Answer) async throws
+        -> Answer
+    {
+        do {
+            return try await ask()
+        } catch let error as ServerError where error.isUnknownPath {
+            throw ClientFailure(upgradeAdvice(for: action))
+        }
+    }
+}

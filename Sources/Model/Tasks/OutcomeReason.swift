@@ -1,0 +1,113 @@
+/// Why a task or an attempt ended so, and what it has left in the blob store.
+///
+/// The bytes are a text, then fields that each start with a NUL byte and a letter. Released nodes
+/// parse them, so only this type does, and a new fact is a new field. Equality, joins and
+/// fingerprints use the bytes, which keeps what a newer version wrote.
+public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolation {
+    /// The longest reason that a record carries.
+    package static let sizeBytesMax = 512
+    /// How much of `AttemptOutputs.failure` a reason carries.
+    package static let failureSizeBytesMax = 160
+
+    /// The stored form, in UTF-8.
+    package let bytes: [UInt8]
+
+    /// Takes a reason as it was stored.
+    package init(stored: String) { bytes = Array(stored.cut(toBytes: Self.sizeBytesMax).utf8) }
+
+    /// Makes a reason without outputs.
+    public init(stringLiteral text: String) {
+        self.init(stored: Self.plain(text, Self.sizeBytesMax))
+    }
+
+    /// Makes a reason; its text is shortened to make room for the outputs.
+    ///
+    /// NUL bytes in the text are replaced, so text from a task cannot pose as outputs. The remarks
+    /// for people get the room that is left.
+    package init(_ text: String, outputs: AttemptOutputs = AttemptOutputs()) {
+        var fields: [UInt8] = []
+        func add(_ field: String) { fields += [0] + field.utf8 }
+        if let files = outputs.files { add("f" + Self.field(files)) }
+        if let log = outputs.log { add("l" + Self.field(log)) }
+        if outputs.isLogUnstored { add("u") }
+        if outputs.isFromRow { add("r") }
+        if let members = outputs.failedMembers { add("m" + members.text) }
+        if let error = outputs.failure { add("e" + Self.plain(error, Self.failureSizeBytesMax)) }
+        let head = Self.plain(text, Self.sizeBytesMax - fields.count).utf8
+        for case (let key, let remark?) in [("o", outputs.overwritten), ("n", outputs.inputNotice)]
+        {
+            let kept = Self.plain(remark, Self.sizeBytesMax - head.count - fields.count - 2)
+            if !kept.isEmpty { add(key + kept) }
+        }
+        bytes = Array(head) + fields
+    }
+
+    /// Whether there is neither a text nor a field.
+    package var isEmpty: Bool { bytes.isEmpty }
+
+    /// The text as it is stored, to make another reason from; users get `message`.
+    package var text: String { String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self) }
+
+    /// What the attempt has left; fields of a newer version, and malformed ones, are skipped.
+    package var outputs: AttemptOutputs {
+        var outputs = AttemptOutputs()
+        for field in bytes.drop(while: { $0 != 0 }).split(separator: 0) {
+            let content = String(decoding: field.dropFirst(), as: UTF8.self)
+            switch field.first {
+            case UInt8(ascii: "f"): outputs.files = Self.tree(content)
+            case UInt8(ascii: "l"): outputs.log = Self.tree(content)
+            case UInt8(ascii: "u"): outputs.isLogUnstored = true
+            case UInt8(ascii: "r"): outputs.isFromRow = true
+            case UInt8(ascii: "m"): outputs.failedMembers = MemberBitmap(text: Array(content.utf8))
+            case UInt8(ascii: "e"): outputs.failure = content
+            case UInt8(ascii: "o"): outputs.overwritten = content
+            case UInt8(ascii: "n"): outputs.inputNotice = content
+            default: continue
+            }
+        }
+        return outputs
+    }
+
+    private static func field(_ tree: FileTree) -> String {
+        "\(tree.digest.hex):\(tree.sizeBytes):\(tree.entryCount)"
+    }
+
+    private static func tree(_ field: String) -> FileTree? {
+        let parts = field.split(separator: ":").map(String.init)
+        guard parts.count == 3, let digest = BlobDigest(hex: parts[0]),
+            let size = UInt64(parts[1]), let count = UInt64(parts[2])
+        else { return nil }
+        return FileTree(digest: digest, sizeBytes: size, entryCount: count)
+    }
+
+    private static func plain(_ text: String, _ sizeBytesMax: Int) -> String {
+        var kept = String.UnicodeScalarView()
+        var sizeBytes = 0
+        for scalar in text.unicodeScalars {
+            sizeBytes += UTF8.width(scalar)
+            guard sizeBytes <= sizeBytesMax else { break }
+            kept.append(scalar == "\0" ? " " : scalar)
+        }
+        return String(kept)
+    }
+}
+
+extension OutcomeReason: WireCodable {
+    /// Writes the bytes as they came.
+    public func encode(into writer: inout ByteWriter) { writer.blob(bytes) }
+
+    /// Reads a reason within its bound.
+    public init(from reader: inout ByteReader) throws(CodecError) {
+        self.init(stored: try reader.string(max: Self.sizeBytesMax))
+    }
+}
+
+extension String {
+    /// The longest start that fits in so many bytes of UTF-8, cut between two characters.
+    package func cut(toBytes limit: Int) -> String {
+        guard utf8.count > limit else { return self }
+        var kept = prefix(limit)
+        while kept.utf8.count > limit { kept.removeLast() }
+        return String(kept)
+    }
+}

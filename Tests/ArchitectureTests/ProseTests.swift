@@ -1,0 +1,35 @@
+import Testing
+
+/// No code reads prose: a cause is a case, and an error has a code.
+@Suite struct ProseTests {
+    /// The files that may: they know what released versions write.
+    private static let readers: Set<String> = [
+        "Model/OutcomeReason", "Model/OutcomeReason+Causes", "Client/ServerError",
+    ]
+
+    private static func readsProse(_ line: String) -> Bool {
+        line.contains(
+            /(?:[rR]eason(?:\??\.(?:text|bytes))?|message)\??(?:\.utf8)?\.(?:hasPrefix|hasSuffix|contains|starts|split|firstRange|firstIndex|trimmingPrefix|replacing)\b/
+        ) || line.contains(/(?:[rR]eason(?:\??\.text)?|message) [=!]= "[^"]/)
+    }
+
+    @Test func `only the reason's own type and the client's error type look into their texts`() {
+        // The runner has to read what runtimes and image tools print.
+        for file in SourceTree.files(below: "Sources")
+        where !Self.readers.contains(file.moduleAndName) && !file.path.hasPrefix("Sources/Runner/")
+        {
+            for line in file.lines where line.contains("eason") || line.contains("message") {
+                #expect(!Self.readsProse(line), "\(file.path): ask for a cause or a code: \(line)")
+            }
+        }
+    }
+
+    @Test func `the scan finds texts that are matched`() {
+        let lines = [
+            #"task.reason.hasPrefix("a")"#, #"row.reason.text.contains("a")"#,
+            #"error.message == "a""#, #"outcome.reason.bytes.split(separator: 0)"#,
+        ]
+        #expect(lines.allSatisfy(Self.readsProse))
+        #expect(!Self.readsProse("row.reason.bytes.count + reasons.contains(reason)"))
+    }
+}
