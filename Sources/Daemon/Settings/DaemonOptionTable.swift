@@ -188,7 +188,8 @@ struct DaemonOptionTable {
         "log-max", value: "size", default: RunnerConfiguration.logSizeBytesUsual,
         help: """
             Log size limit for each task attempt (default: 40M). The oldest lines are dropped \
-            first. Each line counts 45 bytes more than its text.
+            first; output that a reader has yet to read is kept, up to 1 GiB. Each line counts 45 \
+            bytes more than its text.
             """,
         parse: size(
             atLeast: RunnerConfiguration.logSizeBytesMin,
