@@ -265,14 +265,17 @@ let package = Package(
         tests(
             "ClusterTests",
             ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "LatticeLaws"]),
-        tests("FileTreesTests", ["Model", "FileTrees"]),
-        tests("RunnerTests", ["CShims", "Model", "FileTrees", "Runner"]),
+        .target(
+            name: "TreeFixtures", dependencies: ["Model", "FileTrees"], path: "Tests/TreeFixtures",
+            swiftSettings: settings),
+        tests("FileTreesTests", ["Model", "FileTrees", "TreeFixtures"]),
+        tests("RunnerTests", ["CShims", "Model", "FileTrees", "Runner", "TreeFixtures"]),
         tests("ControlAPITests", ["Model", "ControlAPI"]),
         tests(
             "DaemonTests",
             [
                 "Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "Daemon", "NodeIO", "Runner",
-                "ControlAPI", "Secrets", "FileTrees", "Cron",
+                "ControlAPI", "Secrets", "FileTrees", "Cron", "TreeFixtures",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
@@ -289,7 +292,7 @@ let package = Package(
         tests(
             "ClientTests",
             [
-                "Model", "Client", "ControlAPI", "FileTrees",
+                "Model", "Client", "ControlAPI", "FileTrees", "TreeFixtures",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),

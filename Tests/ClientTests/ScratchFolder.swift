@@ -1,6 +1,7 @@
 import FileTrees
 import Foundation
 import Model
+import TreeFixtures
 
 /// A temporary folder that is removed with its last reference.
 final class ScratchFolder: Sendable {

@@ -231,3 +231,28 @@ import Testing
         #expect(table.index.count < 4 * pages && table.parts.total.lockSizeBytes == 0)
     }
 }
+
+extension TaskTable {
+    /// The chunks of an array that have an entry on a page, in rising order.
+    fileprivate func pagedChunks(of array: TaskID) -> [ClosedRange<Int>] {
+        let count = record(array)?.spec.array?.chunkCount ?? 0
+        var ranges: [ClosedRange<Int>] = []
+        func add(_ first: Int, _ last: Int) {
+            guard first < count else { return }
+            let isNext = ranges.last?.upperBound == first - 1
+            let lower = isNext ? ranges.removeLast().lowerBound : first
+            ranges.append(lower...min(last, count - 1))
+        }
+        for (number, page) in resultPages(of: array) {
+            let first = number * ResultPage.chunkCount
+            guard page.count < ResultPage.chunkCount else {
+                add(first, first + ResultPage.chunkCount - 1)
+                continue
+            }
+            for position in 0..<ResultPage.chunkCount where page.contains(position) {
+                add(first + position, first + position)
+            }
+        }
+        return ranges
+    }
+}

@@ -9,6 +9,7 @@ import NIOCore
 import NIOHTTP1
 import Runner
 import Testing
+import TreeFixtures
 
 @testable import Daemon
 

@@ -10,6 +10,7 @@ import NIOHTTP1
 import Runner
 import Synchronization
 import Testing
+import TreeFixtures
 
 @testable import Daemon
 

@@ -9,6 +9,7 @@ import NIOHTTP1
 import NIOPosix
 import NodeIO
 import Testing
+import TreeFixtures
 
 @testable import Daemon
 

@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
 import Model
+import TreeFixtures
 import Synchronization
 
 @testable import FileTrees

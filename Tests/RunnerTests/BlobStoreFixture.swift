@@ -4,6 +4,7 @@ import Glibc
 import Model
 import Synchronization
 import Testing
+import TreeFixtures
 
 @testable import Runner
 

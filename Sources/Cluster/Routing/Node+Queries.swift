@@ -145,9 +145,6 @@ extension Node {
     /// Why the cluster takes no tasks with files; `nil` when it does.
     package var filesRefusal: Refusal? { features.refusal(of: .files) }
 
-    /// Why the cluster takes no arrays and no tasks with dependencies; `nil` when it does.
-    package var arraysRefusal: Refusal? { features.refusal(of: .arrays) }
-
     /// Whether a task of this submitter names a tree as its inputs, entries, outputs or log.
     package func isTree(_ tree: BlobDigest, namedBy submitter: String) -> Bool {
         trees.index.isNamed(tree, by: submitter)

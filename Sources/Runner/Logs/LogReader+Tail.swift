@@ -6,39 +6,36 @@ extension LogReader {
     ///
     /// Segments are read from their ends, so that the cost depends on what is shown.
     func place(ofLastLines count: UInt32, of stream: LogStream?) -> LogCursor {
-        let segments = self.segments
         var counter = LineCounter(left: count, stream: stream)
-        var oldest = LogCursor(segment: segments.current, offset: 0)
-        for segment in (segments.rotated + [segments.current]).reversed() {
-            let name = name(of: segment, in: segments)
-            // Without a file: the monitor has not opened the newest one yet.
-            guard let size = files.size(of: name) else { continue }
-            oldest = LogCursor(segment: segment, offset: 0)
-            if let file = files.open(name),
-                let offset = counter.count(backwardsIn: file, size: size)
-            {
-                return LogCursor(segment: segment, offset: offset)
-            }
+        return firstPlaceBackwards { name, size in
+            files.open(name).flatMap { counter.count(backwardsIn: $0, size: size) }
         }
-        return oldest
     }
 
     /// The place some bytes before the end, at the beginning of a record.
     func place(bytesBeforeEnd: UInt64) -> LogCursor {
-        let segments = self.segments
         var left = bytesBeforeEnd
-        var oldest = LogCursor(segment: segments.current, offset: 0)
+        return firstPlaceBackwards { name, size in
+            if size > left { return recordBegin(in: name, notBefore: size - left) }
+            left -= size
+            return nil
+        }
+    }
+
+    /// The first offset that is found in a segment, newest first; else the log's beginning.
+    private func firstPlaceBackwards(_ find: (_ name: String, _ size: UInt64) -> UInt64?)
+        -> LogCursor
+    {
+        let segments = self.segments
+        var oldest = segments.current
         for segment in (segments.rotated + [segments.current]).reversed() {
             let name = name(of: segment, in: segments)
+            // Without a file: the monitor has not opened the newest one yet.
             guard let size = files.size(of: name) else { continue }
-            if size > left {
-                let offset = recordBegin(in: name, notBefore: size - left)
-                return LogCursor(segment: segment, offset: offset)
-            }
-            left -= size
-            oldest = LogCursor(segment: segment, offset: 0)
+            if let offset = find(name, size) { return LogCursor(segment: segment, offset: offset) }
+            oldest = segment
         }
-        return oldest
+        return LogCursor(segment: oldest, offset: 0)
     }
 
     private func recordBegin(in name: String, notBefore offset: UInt64) -> UInt64 {

@@ -9,9 +9,6 @@ extension TaskTable {
         dependents.tasks(dependingOn: parent)
     }
 
-    /// Whether a task or array without a close depends on a parent.
-    package func hasOpenDependents(_ parent: TaskID) -> Bool { dependents.isNeeded(parent) }
-
     /// Enters a record that is new, has another submission, or has got its close.
     mutating func link(_ record: TaskRecord, at now: Instant) {
         let submission = record.content.submission

@@ -10,7 +10,6 @@ import Glibc
 /// directory takes the place of a link.
 struct LayerUnpacker: ~Copyable {
     private let root: Int32
-    private let rootPath: String
     private let limits: ImageLimits
     private let isPrivileged = geteuid() == 0
     /// Who there is on an ordinary user's node; what is another's belongs to root there.
@@ -42,7 +41,6 @@ struct LayerUnpacker: ~Copyable {
     ) throws(ImageError) {
         self.node = node
         root = Glibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        rootPath = path
         self.limits = limits
         guard root >= 0 else { throw .system("open", path) }
     }

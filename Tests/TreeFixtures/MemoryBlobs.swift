@@ -1,7 +1,8 @@
+package import FileTrees
 package import Model
 import Synchronization
 
-/// Blobs in memory, for tests.
+/// Blobs in memory.
 package final class MemoryBlobs: BlobSink, BlobSource {
     private let blobs = Mutex<[BlobDigest: [UInt8]]>([:])
 
