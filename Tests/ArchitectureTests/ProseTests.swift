@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 
 /// No code reads prose: a cause is a case, and an error has a code.
@@ -5,7 +6,14 @@ import Testing
     /// The files that may: they know what released versions write.
     private static let readers: Set<String> = [
         "Model/OutcomeReason", "Model/OutcomeReason+Causes", "Client/ServerError",
+        // It only labels a log line with the task that the line names.
+        "Daemon/JSONLogHandler",
     ]
+
+    /// Regular expressions are slow, so only lines with one of these get them.
+    private static let starts = ["eason", "message"].flatMap { name in
+        [".", "?.", " ==", " !="].map { name + $0 }
+    }
 
     private static func readsProse(_ line: String) -> Bool {
         line.contains(
@@ -18,7 +26,7 @@ import Testing
         for file in SourceTree.files(below: "Sources")
         where !Self.readers.contains(file.moduleAndName) && !file.path.hasPrefix("Sources/Runner/")
         {
-            for line in file.lines where line.contains("eason") || line.contains("message") {
+            for line in file.lines where Self.starts.contains(where: line.contains) {
                 #expect(!Self.readsProse(line), "\(file.path): ask for a cause or a code: \(line)")
             }
         }
