@@ -175,14 +175,8 @@ package struct Node: Sendable {
             gossip(.wallClock(time), at: now, emit: emit)
         case .timeZone(let name, let rules):
             perform(schedules.loaded(name, rules, at: now), at: now, emit: emit)
-        case .pressure(let pressure):
-            scheduler.pressureReported(pressure)
-            tickets.watch(at: now)
-            announceTroubles(at: now, emit: emit)
-            if sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
-            let lost = ReleasedClaims.markLost(scheduler.holders, table, membership, lock)
-            perform(lost, at: now, emit: emit)
-            sendFutureMessages(at: now, emit: emit)
+        case .pressure(let pressure): scheduler.pressureReported(pressure)
+        case .housekeeping: keepHouse(at: now, emit: emit)
         case .containersMeasured(let uses):
             queries.use.measured(uses, at: now)
             guard !configuration.mutation.isOn(.ignoresMeasuredUse) else { break }
@@ -209,6 +203,15 @@ package struct Node: Sendable {
         if isDue(clock.agreement.nextStep) { checkClocks(at: now, emit: emit) }
         if isDue(scheduler.stealer.nextPass) { scheduler.wake() }
         arrays.deadlineReached(at: now)
+    }
+
+    private mutating func keepHouse(at now: Instant, emit: (NodeEffect) -> Void) {
+        tickets.watch(at: now)
+        announceTroubles(at: now, emit: emit)
+        if sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
+        let lost = ReleasedClaims.markLost(scheduler.holders, table, membership, lock)
+        perform(lost, at: now, emit: emit)
+        sendFutureMessages(at: now, emit: emit)
     }
 
     private mutating func expired(_ timer: NodeTimer, at now: Instant) -> [Action] {

@@ -24,6 +24,7 @@ import Testing
         // Only the second one can take it.
         var pressure = MachinePressure(memoryAvailableBytes: 1 << 30, isDiskFull: true)
         pair.tell(0, .pressure(pressure))
+        pair.tell(0, .housekeeping)
         var spec = TaskSpec(command: ["sleep", "1000"])
         spec.onPartition = .wait
         pair.tell(
@@ -32,6 +33,7 @@ import Testing
         #expect(pair.nodes[0].task(AbsenceTests.task)?.nodeName == "node1")
         pressure.isDiskFull = false
         pair.tell(0, .pressure(pressure))
+        pair.tell(0, .housekeeping)
         pair.lose(1)
         pair.run(for: .seconds(60))
         let before = pair.claimCounts[0] ?? 0

@@ -83,6 +83,7 @@ extension FileCluster {
         },
         Row(testDescription: "a full disk", codes: "disk_failing!") {
             $0.tell(0, .pressure(MachinePressure(memoryAvailableBytes: 1 << 30, isDiskFull: true)))
+            $0.tell(0, .housekeeping)
         },
         Row(testDescription: "a full store", codes: "blob_store_full!") {
             $0.tell(0, .blobs(.usage(usedBytes: 101, budgetBytes: 100)))
@@ -130,7 +131,7 @@ extension FileCluster {
             rig.run(for: .milliseconds(50))
         }
         try #require(rig.node.scheduler.stealer.isAsking)
-        rig.step(.pressure(MachinePressure(memoryAvailableBytes: 1 << 30, isDiskFull: false)))
+        rig.step(.housekeeping)
         var seen = [failures()]
         rig.run(for: rig.node.configuration.lock.leaseLength + .seconds(1))
         seen.append(failures())

@@ -13,6 +13,7 @@ extension FileCluster {
                     memoryAvailableBytes: withoutMemory.contains(index) ? 0 : 1 << 30,
                     isDiskFull: full.contains(index))
                 tell(index, .pressure(pressure))
+                tell(index, .housekeeping)
             }
             run(for: .seconds(2))
         }
@@ -143,6 +144,7 @@ extension FileCluster {
         for step in 0..<40 {
             let pressure = MachinePressure(memoryAvailableBytes: 1 << 30, isDiskFull: step % 2 == 0)
             cluster.tell(1, .pressure(pressure))
+            cluster.tell(1, .housekeeping)
             cluster.run(for: TroubleWatch.holdTime / 40)
         }
         #expect(try incarnation() == before + 1)

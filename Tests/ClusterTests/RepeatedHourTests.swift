@@ -139,8 +139,7 @@ import Testing
         cluster.jump(to: 200)
         for _ in 0..<4 {
             cluster.run(for: .seconds(10))
-            cluster.tell(
-                0, .pressure(MachinePressure(memoryAvailableBytes: 1 << 40, isDiskFull: false)))
+            cluster.tell(0, .housekeeping)
         }
         let names = RunNames(schedule: Self.id, areRepeats: true)
         let (table, lock) = try cluster.node(0) { ($0.table, $0.lock) }

@@ -15,7 +15,6 @@ import Testing
         var history = HistoryLimits()
         (history.countMax, history.keptAtLeast) = (20, .zero)
         let cluster = try FileCluster(1, history: history)
-        let pressure = MachinePressure(memoryAvailableBytes: 1 << 40, isDiskFull: false)
         cluster.submit(2, FileCluster.plain())
         try cluster.finish(FileCluster.task(2))
         cluster.add(FileCluster.scheduled())
@@ -27,12 +26,12 @@ import Testing
             cluster.jump(to: minute, wait: 0)
             try cluster.finish(FileCluster.run(minute))
             cluster.run(for: .seconds(1))
-            cluster.tell(0, .pressure(pressure))
+            cluster.tell(0, .housekeeping)
             try #require(try cluster.node(0) { $0.table.records.count } <= 10)
         }
         for _ in 0..<3 {
             cluster.run(for: .seconds(10))
-            cluster.tell(0, .pressure(pressure))
+            cluster.tell(0, .housekeeping)
         }
         // A quarter of the history is five runs.
         let lastCollected = UInt64(Self.runCount + outage - 5)

@@ -70,9 +70,11 @@ import Testing
         // Nobody takes it, but a full disk would not even take it in.
         var pressure = MachinePressure(memoryAvailableBytes: 0, isDiskFull: false)
         for index in 0...1 { pair.tell(index, .pressure(pressure)) }
+        for index in 0...1 { pair.tell(index, .housekeeping) }
         submit(TaskSpec(command: ["true"]), to: 0, of: &pair)
         pressure.isDiskFull = true
         pair.tell(0, .pressure(pressure))
+        pair.tell(0, .housekeeping)
         pair.run(for: .seconds(2))
         #expect(
             verdicts(of: 0, in: pair)

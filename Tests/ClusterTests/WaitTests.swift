@@ -181,8 +181,7 @@ extension FileCluster {
         for index in indices { stop(index) }
         for _ in 0..<10 {
             run(for: .seconds(2))
-            let pressure = MachinePressure(memoryAvailableBytes: 1 << 30, isDiskFull: false)
-            for index in machines.indices { tell(index, .pressure(pressure)) }
+            for index in machines.indices { tell(index, .housekeeping) }
         }
     }
 

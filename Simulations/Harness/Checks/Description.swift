@@ -22,6 +22,7 @@ enum Description {
         case .devicesChanged(let offer): "devices changed to \(offer.devices.map(\.name))"
         case .containersMeasured(let uses): "\(uses.count) containers measured"
         case .pressure(let pressure): "pressure, disk full: \(pressure.isDiskFull)"
+        case .housekeeping: "housekeeping"
         case .timeZone(let name, let rules): "time zone \(name)\(rules == nil ? " is missing" : "")"
         case .guardConfirmed: "guard confirmed"
         case .deadlineReached: "deadline"

@@ -65,6 +65,7 @@ package struct Trace {
         case .wallClock(let time): mix(UInt64(bitPattern: time.milliseconds))
         case .timeZone(let name, _): mix(Array(name.utf8), 21)
         case .pressure: mix(7)
+        case .housekeeping: mix(68)
         case .devicesChanged(let offer): mix(UInt64(offer.devices.count) << 8 | 67)
         case .containersMeasured(let uses): mix(UInt64(uses.count) << 8 | 11)
         case .deadlineReached: mix(8)

@@ -327,6 +327,7 @@ package final class World {
                 MachinePressure(
                     memoryAvailableBytes: scenario.capacity(of: machine.index).memoryBytes,
                     isDiskFull: machine.disk.isFull)))
+        tell(machine, .housekeeping)
         checkAdvertisedDisk(of: machine)
         if !isStudy { measureContainers(of: machine) }
         changeDevices(of: machine)

@@ -4,7 +4,7 @@ import Model
 /// Remembers what this node's troubles depend on, and decides when peers hear of a change.
 ///
 /// Each announcement is gossiped to every node and written to every disk. So a new trouble is announced
-/// at the next report of the machine, but its end only some time after the last announcement.
+/// at the next housekeeping, but its end only some time after the last announcement.
 struct TroubleWatch: Sendable {
     /// How long a node may be without a lease while the lock works, as it is after each start.
     static let leaseGrace: Duration = .seconds(10)
@@ -30,8 +30,8 @@ struct TroubleWatch: Sendable {
     /// Another daemon with this node's key was told to stop.
     mutating func duplicateRefused(at now: Instant) { duplicateSeen = now }
 
-    /// The machine has reported; `lacksLease` says that the node has none although the lock works.
-    mutating func machineReported(isDiskFull: Bool, lacksLease: Bool, at now: Instant) {
+    /// Takes the present state; `lacksLease` says that the node has none although the lock works.
+    mutating func update(isDiskFull: Bool, lacksLease: Bool, at now: Instant) {
         leaselessSince = lacksLease ? leaselessSince ?? now : nil
         // No container can be created on a full disk, which says nothing about the runtime.
         if isDiskFull { creationFailed = nil }

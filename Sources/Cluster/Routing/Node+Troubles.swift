@@ -9,7 +9,7 @@ extension Node {
         !lock.holdsLease(at: now) || lifecycle.phase == .active && !lease.allowsClaims
     }
 
-    /// Call it with each report of the machine.
+    /// Call it with each housekeeping.
     mutating func announceTroubles(at now: Instant, emit: (NodeEffect) -> Void) {
         // A node that has said goodbye signs nothing more.
         guard lifecycle.phase == .active || lifecycle.isHandingOver, !membership.isProving,
@@ -18,7 +18,7 @@ extension Node {
         let lacksLease =
             lacksUsableLease(at: now) && !lock.isRecovering
             && QuorumLoss(diagnosing: lock, membership) == nil
-        troubleWatch.machineReported(
+        troubleWatch.update(
             isDiskFull: scheduler.stealer.pressure?.isDiskFull == true, lacksLease: lacksLease,
             at: now)
         let actions = troubleWatch.announce(troubles(at: now), in: own.metadata, at: now)

@@ -35,6 +35,8 @@ package enum NodeEvent: Sendable {
     indirect case timeZone(String, ZoneRules?)
     /// How busy the machine really is; sent at least every few seconds.
     case pressure(MachinePressure)
+    /// Time for the checks that have no deadline; sent every few seconds.
+    case housekeeping
     /// What the running containers use, ordered by ID; sent every few seconds while any runs.
     case containersMeasured([MeasuredUse])
     /// The machine's devices have changed since the start.

@@ -81,6 +81,7 @@ final class NodeDriver: @unchecked Sendable {
                 [self] _ in
                 handle(.wallClock(NodeDriver.wallTime))
                 handle(.pressure(pressure))
+                handle(.housekeeping)
                 self.node?.ask { queueHistory.record($0.queueLength, at: NodeDriver.wallTime) }
                 runner?.measureAll { [self] uses in
                     loop.execute { [self] in handle(.containersMeasured(uses)) }
