@@ -4,6 +4,7 @@ import FileTrees
 import Foundation
 import Model
 import Testing
+import TreeFixtures
 
 @testable import Client
 

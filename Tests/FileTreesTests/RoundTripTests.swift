@@ -1,6 +1,7 @@
 import Glibc
 import Model
 import Testing
+import TreeFixtures
 
 @testable import FileTrees
 

@@ -2,6 +2,7 @@ import FileTrees
 import Glibc
 import Model
 import Testing
+import TreeFixtures
 
 @testable import Runner
 

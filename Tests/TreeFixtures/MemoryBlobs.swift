@@ -1,4 +1,4 @@
-package import FileTrees
+import FileTrees
 package import Model
 import Synchronization
 
