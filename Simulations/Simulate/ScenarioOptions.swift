@@ -77,6 +77,7 @@ struct ScenarioOptions: ParsableArguments {
         if profile != .local { scenario.livenessLimit = .seconds(900) }
         scenario.longTaskShare = longTaskShare
         scenario.deviceChance = 0.3
+        scenario.softwareChance = 0.3
         scenario.hasDashboards = seed % 4 == 3
         scenario.hasRetries = seed % 4 == 2
         scenario.drainChance = 0.3

@@ -85,7 +85,7 @@ package struct Node: Sendable {
             throw Refusal(.storage, "the lock's rows on disk can't be read (\(error))")
         }
         images = ImageReplica(node: id, restored: boot.image, seed: random.next(), at: now)
-        scheduler = Scheduler(node: id, configuration: configuration)
+        scheduler = Scheduler(node: id, configuration: configuration, restored: table.records)
         arrays = TaskArrays(node: id, configuration, table, at: now)
         schedules = Schedules(configuration, table, at: now)
         gate = StartGate(node: id, configuration)
@@ -175,6 +175,7 @@ package struct Node: Sendable {
             gossip(.wallClock(time), at: now, emit: emit)
         case .timeZone(let name, let rules):
             perform(schedules.loaded(name, rules, at: now), at: now, emit: emit)
+        case .systemFilesChecked(let missing): systemFilesChecked(missing, at: now, emit: emit)
         case .pressure(let pressure): scheduler.pressureReported(pressure)
         case .housekeeping: keepHouse(at: now, emit: emit)
         case .containersMeasured(let uses):
@@ -207,6 +208,7 @@ package struct Node: Sendable {
 
     private mutating func keepHouse(at now: Instant, emit: (NodeEffect) -> Void) {
         tickets.watch(at: now)
+        perform(scheduler.systemFiles.recheck(), at: now, emit: emit)
         announceTroubles(at: now, emit: emit)
         if sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
         let lost = ReleasedClaims.markLost(scheduler.holders, table, membership, lock)

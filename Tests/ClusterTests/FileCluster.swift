@@ -15,6 +15,7 @@ final class FileCluster {
         var identity: MachineID?
         var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
         var trees: Set<BlobDigest> = []
+        var systemFiles: Set<String> = []
         /// Whether fetches are never answered.
         var stallsFetches = false
         /// Why the store takes no fetched tree, if it does not.
@@ -258,6 +259,9 @@ final class FileCluster {
         case .readLog(let read, _, _, _), .logCopy(_, .read(let read, _)):
             events.append((index, .logRead(read, nil)))
         case .loadTimeZone(let name): events.append((index, .timeZone(name, machine.zones[name])))
+        case .checkSystemFiles(let paths):
+            let missing = paths.filter { !machine.systemFiles.contains($0) }
+            events.append((index, .systemFilesChecked(missing: missing)))
         case .reply(let request, let reply): replies[request] = reply
         case .observe(.notice(.warning, let text)): machine.warnings.append(text)
         case .observe(.dropped("malformed blob message")): machine.blobMessageCount += 1

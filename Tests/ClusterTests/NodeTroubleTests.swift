@@ -6,7 +6,7 @@ import Testing
 
 extension FileCluster {
     /// Lets time pass, with a report of each machine every two seconds.
-    fileprivate func report(for seconds: Int, full: Set<Int> = [], withoutMemory: Set<Int> = []) {
+    func report(for seconds: Int, full: Set<Int> = [], withoutMemory: Set<Int> = []) {
         for _ in 0..<seconds / 2 {
             for index in machines.indices {
                 let pressure = MachinePressure(

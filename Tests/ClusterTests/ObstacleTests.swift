@@ -55,6 +55,13 @@ import Testing
             ask: { $0.account = UnixAccount(user: 1_000, group: 1_000) },
             deny: { $0.hasUsersToGive = false }),
         Row(
+            reason: "architecture aarch64, and the task's software is built for x86_64",
+            remedy: "add a node with the architecture x86_64",
+            ask: {
+                ($0.files, $0.software) = (TaskFiles(inputs: nil), TaskSoftware())
+                $0.software?.architecture = "x86_64"
+            }, deny: { $0.architecture = "aarch64" }, allow: { $0.architecture = "x86_64" }),
+        Row(
             reason: "--no-tasks", remedy: "restart node0 without --no-tasks", ask: { _ in },
             deny: { $0.takesTasks = false }),
     ]

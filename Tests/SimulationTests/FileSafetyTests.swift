@@ -84,6 +84,10 @@ import Testing
         Exercise(
             testDescription: "tasks are collected", paths: [.taskCutFromHistory, .treeDropped]
         ) { $0.awaitsCleanup = true },
+        Exercise(
+            testDescription: "tasks bring software", faults: [.reboot, .partition, .damage],
+            paths: [.softwareRun, .systemFileMissed, .dataAwaited]
+        ) { $0.softwareChance = 1 },
     ]
 
     @Test(arguments: exercises)

@@ -60,7 +60,8 @@ import Testing
     }
 
     static let names = [
-        "central", "centralDRF", "lateBinding", "batchSampling", "perTaskSampling",
+        "central", "centralDRF", "centralData", "centralData(wait=1s)", "lateBinding",
+        "batchSampling", "perTaskSampling",
         "randomPlacement",
     ]
 

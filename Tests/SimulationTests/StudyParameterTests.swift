@@ -57,11 +57,11 @@ import Testing
         Refused(
             name: "policy", value: "none(slope=1s)",
             reason: "parameter policy: unknown or repeated argument slope of none; it takes "
-                + "none"),
+                + "dataDelay"),
         Refused(
             name: "policy", value: "proportional(slop=1s)",
             reason: "parameter policy: unknown or repeated argument slop of proportional; "
-                + "it takes slope, jitter, candidates, rankDelay"),
+                + "it takes slope, jitter, candidates, rankDelay, dataDelay"),
         Refused(
             name: "policy", value: "random(bound=11s)",
             reason: "parameter policy: bound of random must be between 0s and 10s, not 11s"),

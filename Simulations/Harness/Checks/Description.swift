@@ -24,6 +24,7 @@ enum Description {
         case .pressure(let pressure): "pressure, disk full: \(pressure.isDiskFull)"
         case .housekeeping: "housekeeping"
         case .timeZone(let name, let rules): "time zone \(name)\(rules == nil ? " is missing" : "")"
+        case .systemFilesChecked(let missing): "system files checked, missing: \(missing)"
         case .guardConfirmed: "guard confirmed"
         case .deadlineReached: "deadline"
         }
@@ -47,6 +48,7 @@ enum Description {
         case .reply(let id, let reply): "reply \(id.value) \(of(reply))"
         case .observe(let observation): "observe \(observation)"
         case .loadTimeZone(let name): "load time zone \(name)"
+        case .checkSystemFiles(let paths): "check system files \(paths)"
         case .stop(let reason): "stop: \(reason)"
         case .keepKey(let key): "keep key \(key.id)"
         }

@@ -28,6 +28,12 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case treeEvicted
     /// After the faults, a needed tree was found on two nodes and read through any node.
     case treeAudited
+    /// A container was created with software.
+    case softwareRun
+    /// A node was told that it lacks a system file.
+    case systemFileMissed
+    /// A node without a task's data was the first to get it, and its delay was checked.
+    case dataAwaited
     /// A task was collected before its retention had passed, because enough others had ended.
     case taskCutFromHistory
 }

@@ -5,6 +5,8 @@ import Model
 enum TreeSource: Hashable {
     /// A client's upload; tasks with the same number share it.
     case inputs(Int)
+    /// An installed folder, which is large; the versions of a family differ in a few bytes.
+    case software(family: Int, version: Int)
     /// The files that one attempt has left.
     case outputs(ContainerID)
     /// One attempt's log.
@@ -29,15 +31,17 @@ struct TreeLibrary {
     }
 
     /// The tree of a source; the same one each time.
-    mutating func tree(of source: TreeSource) -> FileTree {
+    mutating func tree(of source: TreeSource, sizeBytes: UInt64? = nil) -> FileTree {
         var random = SeededGenerator(seed: words(of: source).reduce(seed, Digest.mix))
         guard let digest = BlobDigest(random.bytes(BlobDigest.sizeBytes)) else {
             preconditionFailure("a digest of the right size was refused")
         }
         let factor = random.index(below: Self.largeInterval) == 0 ? Self.largeFactor : 1
-        let tree = FileTree(
+        var tree = FileTree(
             digest: digest, sizeBytes: UInt64(1 + random.index(below: Self.sizeBytesMax) * factor),
             entryCount: UInt64(1 + random.index(below: 100)))
+        if case .software = source { tree.sizeBytes += TreeSketch.sizeBytesMin }
+        tree.sizeBytes = sizeBytes ?? tree.sizeBytes
         trees[digest] = (tree, source)
         return tree
     }
@@ -48,9 +52,15 @@ struct TreeLibrary {
     /// Where the tree with this digest comes from.
     func source(of digest: BlobDigest) -> TreeSource? { trees[digest]?.source }
 
+    /// The family of an installed folder; `nil` for any other tree.
+    func family(of digest: BlobDigest) -> Int? {
+        if case .software(let family, _)? = source(of: digest) { family } else { nil }
+    }
+
     private func words(of source: TreeSource) -> [UInt64] {
         switch source {
         case .inputs(let number): [1, UInt64(number)]
+        case .software(let family, let version): [5, UInt64(family), UInt64(version)]
         case .outputs(let id): [2] + words(of: id)
         case .log(let id): [3] + words(of: id)
         case .snapshot(let id, let snapshot): [4, snapshot.value] + words(of: id)

@@ -31,7 +31,7 @@ extension World {
         case .drop(let trees): checkDrop(of: trees.map(\.digest), by: machine)
         case .storeOutputs(let id, let files):
             checkStoring(of: id, hasFiles: files != nil, on: machine)
-            if files != nil { delay += packingDelay() }
+            if files != nil, !isStudy { delay += packingDelay() }
         case .snapshot: delay += packingDelay()
         case .fetch, .readLog: break
         }
@@ -128,7 +128,8 @@ extension World {
             let lifetime = files.random.nanoseconds(.seconds(1), .seconds(10))
             if files.random.happens(0.7) { schedule(.expireLog(id), on: machine, after: lifetime) }
         }
-        if hasFiles {
+        // A study counts the bytes of inputs alone.
+        if hasFiles, !isStudy {
             let tree = files.library.tree(of: .outputs(id))
             // What an attempt has left does not change, so its digest decides.
             switch tree.digest.bytes[0] % 16 {

@@ -80,7 +80,7 @@ extension World {
         switch files.library.source(of: tree) {
         case .outputs(let id), .log(let id):
             job(owning: id.task).flatMap { machine.node?.task($0.id) } != nil
-        case .inputs, .snapshot, nil: false
+        case .inputs, .software, .snapshot, nil: false
         }
     }
 

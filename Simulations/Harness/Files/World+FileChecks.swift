@@ -54,6 +54,7 @@ extension World {
     func checkInputs(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard !isStudy, let job = job(owning: id.task) else { return }
         treeChecker.noteCreation(of: id)
+        checkSoftware(of: spec, id, on: machine)
         guard !inputs(of: job).allSatisfy(machine.blobs.has) else { return }
         checker.fail("\(machine.name) created \(id) without its inputs", at: now)
     }
@@ -195,7 +196,7 @@ extension World {
     /// The strongest reason for a node to keep a tree, by its own table.
     func need(of tree: BlobDigest, on machine: Machine) -> TreeNeed? {
         switch files.library.source(of: tree) {
-        case .inputs:
+        case .inputs, .software:
             let known = jobs(naming: tree).compactMap { machine.node?.task($0.id) }
             guard !known.isEmpty else { return nil }
             return known.contains { !$0.state.isTerminal } ? .openInputs : .endedInputs
@@ -234,7 +235,7 @@ extension World {
 
     private func jobs(naming tree: BlobDigest) -> [Job] {
         switch files.library.source(of: tree) {
-        case .inputs: clients.jobs.filter { $0.uploads.contains { $0.digest == tree } }
+        case .inputs, .software: clients.jobs.filter { $0.uploads.contains { $0.digest == tree } }
         case .outputs(let id), .log(let id): [job(owning: id.task)].compactMap { $0 }
         case .snapshot, nil: []
         }

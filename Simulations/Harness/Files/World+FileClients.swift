@@ -28,6 +28,10 @@ extension World {
         for tree in job.uploads {
             guard machine.frozenUntil <= now, hasRoom(for: tree, on: machine) else { return false }
             store(tree, on: machine)
+            for home in job.homes.map(place) where home.node != nil && !home.blobs.has(tree.digest)
+            {
+                store(tree, on: home)
+            }
         }
         guard isSafetyPhase, files.random.happens(0.5) else { return true }
         ask(machine, .copyTree(first.digest, ack: job.ack), for: .files(.copyInputs(number)))

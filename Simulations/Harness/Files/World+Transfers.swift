@@ -26,6 +26,9 @@ struct BlobTransfer {
 
 /// Trees and images move between blob stores; that takes time, and fails with the network.
 extension World {
+    /// How fast a fetch is unless a fault slows it.
+    static let fetchBytesPerSecond = Double(100 << 20)
+
     func beginFetch(of root: BlobRoot, from peer: BlobPeer, on machine: Machine) {
         if has(root, on: machine) { return complete(root, on: machine) }
         guard let source = resident(of: peer.address), source.node != nil,
@@ -34,7 +37,7 @@ extension World {
         let isSlow = isSafetyPhase && files.random.happens(0.2)
         let transfer = BlobTransfer(
             root: root, source: source.index, sourceLife: source.life,
-            bytesPerSecond: isSlow ? 4 << 20 : 100 << 20, lastProgress: now)
+            bytesPerSecond: isSlow ? 4 << 20 : Int64(World.fetchBytesPerSecond), lastProgress: now)
         let conditions = network.conditions
         let roundTrip = 2 * files.random.nanoseconds(conditions.delayMin, conditions.delayMax)
         schedule(.transfer(transfer), on: machine, after: roundTrip)
@@ -65,6 +68,7 @@ extension World {
         let sizeBytes = tree(root)?.sizeBytes ?? BlobTransfer.imageSizeBytes
         let presentBytes = machine.blobs.receive(transfer.stepBytes, of: root)
         guard presentBytes < sizeBytes else {
+            counts.fetchedBytes += sizeBytes
             count(tree(root) == nil ? .imageFetched : .treeFetched)
             return complete(root, on: machine)
         }

@@ -55,6 +55,8 @@ package struct PlannedJob: Sendable {
     package var services: ArraySlice<Int64>
     /// Who submitted it: an index into the setting's users.
     package var user: Int
+    /// The data set that a worker must have for its tasks, if any.
+    package var data: StudyRun.DataSet?
 
     /// Makes a job; the indices of `services` are the numbers of its tasks.
     package init(arrived: Int64, demand: Resources, services: ArraySlice<Int64>, user: Int = 0) {

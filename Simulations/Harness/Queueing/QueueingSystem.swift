@@ -73,6 +73,9 @@ package final class QueueingSystem {
     /// What runs where and when, of a plan: nothing stops what runs.
     package private(set) var spans: [StudyRun.Span] = []
 
+    /// Which worker has which data set.
+    private(set) var copies = DataCopies()
+
     /// What a task takes that asks for nothing in particular.
     private static let slot = Resources(cpuMillis: 1_000, memoryBytes: 0)
 
@@ -192,6 +195,11 @@ package final class QueueingSystem {
         jobs[job].demand.fits(within: workers[worker].free)
     }
 
+    /// Whether a worker has a job's data, or is fetching it.
+    package func hasData(for job: Int, at worker: Int) -> Bool {
+        setting.plan?[jobs[job].number].data.map { copies.has($0, at: worker) } ?? true
+    }
+
     /// The share of a worker that is taken: of its scarcer resource.
     package func load(of worker: Int) -> Double {
         let state = workers[worker]
@@ -248,7 +256,8 @@ package final class QueueingSystem {
             return time + (setting.isServiceShared ? jobs[job].service : drawService())
         }
         let task = planned.services.endIndex - jobs[job].unstarted
-        let begin = time + Int64(setting.startup.draw(using: &starts) * 1e9)
+        let ready = planned.data.map { copies.need($0, at: worker, from: time) } ?? time
+        let begin = ready + Int64(setting.startup.draw(using: &starts) * 1e9)
         let length = Double(planned.services[task]) / workers[worker].speed
         let end = begin + Int64(length)
         spans.append(StudyRun.Span(node: worker, task: task, from: begin, to: end))
@@ -299,6 +308,12 @@ package final class QueueingSystem {
         if jobs[message.job].arrived >= setting.uncountedUntil { messageCount += 1 }
         jobs[message.job].references += 1
         queue.insert(.message(message), at: now + delays * delay)
+    }
+
+    /// Reminds the scheduler of a job after some nanoseconds, without a packet.
+    package func remind(of job: Int, after time: Int64) {
+        retain(job)
+        queue.insert(.message(Message(kind: 0, job: job)), at: now + time)
     }
 
     /// Keeps a job known although no task or message names it, as a place in a line does.

@@ -17,6 +17,8 @@ package struct Contender: Sendable, StudyValue {
         case central
         /// The same, by priority and then by Dominant Resource Fairness.
         case centralDRF
+        /// One line that knows where data is, and keeps a task so long for its nodes: `DataQueue`.
+        case centralData(wait: Duration)
         /// Sparrow: places at so many workers per task, bound late: `LateBinding`.
         case lateBinding(ratio: Int)
         /// So many workers per task are asked, for all tasks of a job together.
@@ -45,7 +47,10 @@ package struct Contender: Sendable, StudyValue {
         if let reference = try Contender.reference(&arguments) {
             kind = .reference(reference)
         } else if let usual = StealPolicy.named(call.name) {
-            kind = .policy(try Contender.policy(usual, &arguments))
+            var policy = try Contender.policy(usual, &arguments)
+            policy.dataDelayMax = try arguments.take(
+                "dataDelay", usual.dataDelayMax, in: .zero...StealPolicy.dataDelayLimit)
+            kind = .policy(policy)
         } else {
             throw StudyError(
                 "'\(call.name)' is neither a policy (\(Contender.policyNames)) nor a reference "
@@ -60,7 +65,8 @@ package struct Contender: Sendable, StudyValue {
     package static let policyNames = StealPolicy.all.map(\.name).joined(separator: ", ")
     /// The reference schedulers that it knows, with commas.
     package static let referenceNames =
-        "central, centralDRF, lateBinding, batchSampling, perTaskSampling, randomPlacement"
+        "central, centralDRF, centralData, lateBinding, batchSampling, perTaskSampling, "
+        + "randomPlacement"
 
     /// Arguments, and what was taken of them so far.
     private struct Arguments {
@@ -121,6 +127,9 @@ package struct Contender: Sendable, StudyValue {
         switch arguments.call.name {
         case "central": return .central
         case "centralDRF": return .centralDRF
+        case "centralData":
+            return .centralData(
+                wait: try arguments.take("wait", Duration.zero, in: .zero ... .seconds(3_600)))
         case "lateBinding":
             return .lateBinding(ratio: try arguments.take("ratio", 2, in: 1...1_000))
         case "batchSampling":

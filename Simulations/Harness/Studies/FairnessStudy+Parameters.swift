@@ -71,6 +71,13 @@ extension FairnessStudy {
             "memory", "list", "memory per task, drawn from this list", \.memory,
             each: ByteCount(0)...ByteCount(1 << 50)),
         StudyParameter(
+            "data_sets", "count",
+            "data sets, each on two nodes at first; every job needs one on its node (0 for none)",
+            \.dataSetCount, in: 0...taskCountMax),
+        StudyParameter(
+            "data_size", "bytes", "size of each data set; nodes fetch 100 MiB a second",
+            \.dataSetSize, in: ByteCount(1)...ByteCount(1 << 34)),
+        StudyParameter(
             "users", "name(argument=value,…),…",
             "submitting users, each with weight (entitlement), share (of the tasks), priority, "
                 + "cpus and memory (per task; 0 uses the study's value)", nonEmpty: \.users),

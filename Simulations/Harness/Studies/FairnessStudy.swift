@@ -39,6 +39,10 @@ package struct FairnessStudy: Sendable {
     package var cpus: [Double] = [1]
     /// How much memory a task asks for: one of these, each as often.
     package var memory = [ByteCount(64 << 20)]
+    /// How many data sets there are; each job needs one of them, unless there are none.
+    package var dataSetCount = 0
+    /// How large each data set is.
+    package var dataSetSize = ByteCount(1 << 30)
     /// Who submits.
     package var users = [StudyUser("user")]
     /// The path of a file with tasks, as it was set; empty for none.
@@ -130,6 +134,9 @@ package struct FairnessStudy: Sendable {
         if fidelity == .stealing, !incidents.isEmpty {
             return StudyError(
                 "fidelity stealing does not support incidents; use fidelity whole")
+        }
+        if fidelity == .stealing, dataSetCount > 0 {
+            return StudyError("fidelity stealing does not support data sets; use fidelity whole")
         }
         if Set(users.map(\.name)).count < users.count {
             return StudyError("users: two users have the same name")

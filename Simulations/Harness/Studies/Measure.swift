@@ -41,6 +41,7 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
     case shareDeviationFromCentral = "share_deviation_from_central"
     case lightWaitP95 = "light_wait_p95"
     case lockRequestsPerStart = "lock_requests_per_start"
+    case fetched = "fetched_per_task"
 
     /// What reports and files call it.
     package var name: String { rawValue }
@@ -56,7 +57,7 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
             .responseP50, .responseP95, .responseP99, .makespan, .claimDelayP50, .claimLatencyMean,
             .claimLatencyP95, .rerunDelayMean, .rerunDelayMax, .convergence, .lightWaitP95:
             "s"
-        case .bytes: "bytes"
+        case .bytes, .fetched: "bytes"
         case .lockRequests, .claims, .messages, .reruns, .lockRequestsPerStart: "count"
         }
     }
@@ -86,6 +87,7 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
         case .claimsWasted: "fraction of claims that were not granted"
         case .messages: "packets between nodes"
         case .bytes: "bytes between nodes"
+        case .fetched: "bytes of data sets that nodes fetched; the warm-up counts too"
         case .claimDelayP50: "time from a task's submission until its claim is granted"
         case .claimLatencyMean, .claimLatencyP95: "time from a claim request to its answer"
         case .reruns: "attempts that were interrupted and run again"

@@ -6,6 +6,7 @@ extension Contender.Reference {
         switch self {
         case .central: CentralQueue()
         case .centralDRF: CentralQueue(order: .dominantShare)
+        case .centralData(let wait): DataQueue(wait: wait)
         case .lateBinding(let ratio): LateBinding(ratio: ratio)
         case .batchSampling(let ratio): SampledPlacement(choices: ratio, isBatched: true)
         case .perTaskSampling(let d): SampledPlacement(choices: d)
@@ -30,6 +31,7 @@ extension Contender.Reference {
             run.tasks[span.task].ended = span.to
         }
         run.end = system.now
+        run.fetchedBytes = system.copies.fetchedBytes
         run.costs.messages = system.messageCount
         run.costs.events = system.eventCount
         if run.spans.count < run.tasks.count {
@@ -53,6 +55,7 @@ extension StudyRun {
                 PlannedJob(
                     arrived: tasks[first].submitted, demand: tasks[first].demand,
                     services: services[first..<end], user: tasks[first].user))
+            plan[plan.count - 1].data = tasks[first].data
             first = end
         }
         setting.plan = plan

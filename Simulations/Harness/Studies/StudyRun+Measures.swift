@@ -160,6 +160,9 @@ extension StudyRun {
     private func measureCosts(_ result: inout FairnessResult, tasks count: Int) {
         guard count > 0 else { return }
         let tasks = Double(count)
+        if self.tasks.contains(where: { $0.data != nil }) {
+            result.measures[.fetched] = Double(fetchedBytes) / Double(self.tasks.count)
+        }
         if costs.countsMessages { result.measures[.messages] = Double(costs.messages) / tasks }
         guard costs.claims > 0 else { return }
         if costs.countsMessages { result.measures[.bytes] = Double(costs.bytes) / tasks }

@@ -16,6 +16,8 @@ package struct StudyRun: Sendable {
         package var submitted: Int64
         /// How long it runs on a machine of speed 1.
         package var service: Int64
+        /// The data set that its node must have, if any.
+        package var data: DataSet?
         /// When a claim on it was first granted, if one was.
         package var claimed: Int64?
         /// When its program first started, if it did.
@@ -33,6 +35,16 @@ package struct StudyRun: Sendable {
             self.submitted = submitted
             self.service = service
         }
+    }
+
+    /// Inputs that tasks share.
+    package struct DataSet: Hashable, Sendable {
+        /// Tells it from the others.
+        var number: Int
+        /// Its size.
+        var sizeBytes: UInt64
+        /// The nodes that have it from the start; its tasks are submitted to the first.
+        var homes: [Int]
     }
 
     /// One execution of a task on a node, to its end or to the node's.
@@ -133,6 +145,8 @@ package struct StudyRun: Sendable {
     package var costs = Costs()
     /// What it cost from the end of the warm-up to the last submission.
     package var windowCosts = Costs()
+    /// The bytes of data sets that nodes fetched, in the whole run.
+    package var fetchedBytes: UInt64 = 0
     /// What went wrong, if anything: nothing may.
     package var violation: Violation?
 

@@ -73,6 +73,7 @@ extension StudyTrial {
         if case .policy = study.policy.kind { probe.fidelity = study.fidelity }
         probe.arrivals = study.arrivals
         probe.service = study.service
+        (probe.dataSetCount, probe.dataSetSize) = (min(study.dataSetCount, 6), study.dataSetSize)
         if study.users.count > 1 {
             // Users are ordered only in a backlog.
             probe.users = study.users.map { user in

@@ -17,6 +17,7 @@ package struct Workload: Sendable {
         } else {
             draw(study)
         }
+        if study.dataSetCount > 0 { assignData(study) }
     }
 
     /// When the last task is submitted.
@@ -48,6 +49,20 @@ package struct Workload: Sendable {
                         job: number, user: user, demand: demand, submitted: time,
                         service: Int64(lengths.draw(using: &services) * 1e9)))
             }
+        }
+    }
+
+    /// Gives each job a data set by chance, and each data set two nodes.
+    private mutating func assignData(_ study: FairnessStudy) {
+        for index in tasks.indices {
+            var choice = SeededGenerator(seed: Digest.mix(study.seed, UInt64(tasks[index].job)))
+            let number = choice.index(below: study.dataSetCount)
+            var places = SeededGenerator(seed: Digest.mix(~study.seed, UInt64(number)))
+            let first = places.index(below: study.nodeCount)
+            let step = 1 + places.index(below: max(study.nodeCount - 1, 1))
+            tasks[index].data = StudyRun.DataSet(
+                number: number, sizeBytes: study.dataSetSize.bytes,
+                homes: [first, (first + step) % study.nodeCount])
         }
     }
 

@@ -76,6 +76,7 @@ extension World {
             .map { Double($0.latency) / 1e9 }
         run.end = now - start
         run.costs = costs - before
+        run.fetchedBytes = counts.fetchedBytes
         run.violation = checker.violation
     }
 
@@ -87,8 +88,14 @@ extension World {
             spec.submitter = users[task.user].name
             spec.priority = Int32(users[task.user].priority)
             let wall = VirtualClock().wall(at: due)
-            let number = clients.add(
-                Job(id: TaskID(at: wall, using: &clients.random), spec: spec))
+            var job = Job(id: TaskID(at: wall, using: &clients.random), spec: spec)
+            if let data = task.data {
+                let tree = files.library.tree(of: .inputs(data.number), sizeBytes: data.sizeBytes)
+                job.spec.files = TaskFiles(inputs: tree)
+                // Its second copy is there already.
+                (job.homes, job.ack) = (data.homes, .copies(1))
+            }
+            let number = clients.add(job)
             queue.insert(.client(.submit(number)), at: due)
         }
     }

@@ -59,6 +59,8 @@ struct Job: Sendable {
     var mayWaitForCopy = false
     /// The machine that it was last submitted to.
     var machine: Int?
+    /// In a study, the machines that its inputs are put on; it is submitted to the first that is up.
+    var homes: [Int] = []
     /// The disks that held it when it was acknowledged.
     var disks: Set<DiskIdentity> = []
     /// Those of them that held it with fields that the current version does not know.
@@ -70,8 +72,11 @@ struct Job: Sendable {
     /// Whether its containers have a `/work`.
     var hasFiles: Bool { spec.files != nil || spec.dependencies.contains { $0.upload != nil } }
 
-    /// The trees that its client uploads: inputs, and an array's entries.
-    var uploads: [FileTree] { [spec.files?.inputs, spec.array?.entries].compactMap { $0 } }
+    /// The trees that its client uploads: inputs, an array's entries, and software.
+    var uploads: [FileTree] {
+        [spec.files?.inputs, spec.array?.entries].compactMap { $0 }
+            + (spec.software?.folders.map(\.tree) ?? [])
+    }
 
     /// Whether it has entries, or its attempts can leave files or a log in the blob store.
     var leavesTrees: Bool {

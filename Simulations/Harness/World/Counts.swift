@@ -10,6 +10,8 @@ package struct Counts: Sendable {
     package var frames = 0
     /// Bytes that were sent.
     package var bytes = 0
+    /// The size of the trees and images that were fetched.
+    package var fetchedBytes: UInt64 = 0
     /// Requests to the lock for claims.
     package var claimRequests = 0
     /// Tasks that were asked for in them.

@@ -67,6 +67,8 @@ package struct Scenario: Sendable {
     package var hasTimedWork = false
     /// How likely it is that nodes have GPUs and licences that tasks ask for, 0…1.
     package var deviceChance = 0.0
+    /// How likely it is that some tasks bring software, which not every machine can run, 0…1.
+    package var softwareChance = 0.0
     /// How likely it is that an operator drains and resumes nodes during the faults, 0…1.
     package var drainChance = 0.0
     /// A rule that is broken on purpose.

@@ -77,6 +77,9 @@ extension World {
     /// Where ended tasks are dropped after seconds, a client stays
     /// with its node: a node that was away for longer would bring back what it had taken in.
     private func submissionTarget(of job: Job) -> Machine? {
+        if let home = job.homes.first(where: { machines[$0].node?.isMember == true }) {
+            return machines[home]
+        }
         guard isCollecting, let known = job.machine else { return anyMember() }
         return machines[known].node?.isMember == true ? machines[known] : nil
     }

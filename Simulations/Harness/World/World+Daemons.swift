@@ -51,6 +51,7 @@ extension World {
             capacity: scenario.capacity(of: machine.index))
         devices.equip(&configuration)
         machine.offer = (configuration.capacity.counts, configuration.devices)
+        configuration.architecture = software.architecture(of: machine.index)
         configuration.profile = scenario.profile
         configuration.policy = scenario.policy
         configuration.retention = clients.retention
@@ -96,7 +97,9 @@ extension World {
 
     /// Whether a task needs something that the run's older nodes lack.
     func isBeyondOlderNodes(_ spec: TaskSpec) -> Bool {
-        if spec.notBefore != nil || spec.scheduleRole != nil { return isRollingUpgrade }
+        if spec.notBefore != nil || spec.scheduleRole != nil || spec.software != nil {
+            return isRollingUpgrade
+        }
         if spec.array != nil || !spec.dependencies.isEmpty { return isRollingUpgrade }
         return spec.files != nil && files.isRollingUpgrade
     }

@@ -17,6 +17,7 @@ extension World {
             counts.grants += 1
             noteGrant(ContainerID(task: task, token: token), to: machine)
             noteClaim(ContainerID(task: task, token: token), by: machine)
+            checkDataDelay(ofGrant: task, to: machine)
             clients.claimed(task, at: now)
             if isStudy { log.claimAnswered(machine.index, at: now) }
             checker.granted(task, token, to: machine.name, at: now)
@@ -25,6 +26,7 @@ extension World {
             if isStudy { log.claimAnswered(machine.index, at: now) }
         case .taskChanged(let task):
             noteRun(task, on: machine)
+            noteSight(of: task, on: machine)
             if !isStudy { checkChange(of: task, on: machine) }
         case .stageEnded(let stage, let id, _):
             // Sums over nodes would count it twice.

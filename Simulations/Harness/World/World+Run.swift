@@ -70,6 +70,8 @@ extension World {
         devices.draw(for: scenario)
         guard scenario.features >= .files else { return }
         files.draw(for: scenario)
+        // Software would not fit into a tight budget.
+        if !files.isBudgetTight { software.draw(for: scenario) }
         if scenario.retention == nil, drawn == short, files.random.happens(0.5) {
             clients.historyCap = (countMax: 2 + files.random.index(below: 40), keptAtLeast: short)
             clients.retention = .seconds(3_600)
@@ -210,6 +212,7 @@ extension World {
             spec.rootfs = .image(image.name, nil)
         }
         if scenario.features >= .files { files.equip(&spec, scale: scenario.fileScale) }
+        software.equip(&spec, &files.library)
         return spec
     }
 

@@ -73,6 +73,7 @@ package final class World {
     var arrays: ArrayWorkload
     var timed: TimeWorkload
     var drains: DrainWorkload
+    var software: SoftwareWorkload
     /// The images that tasks may need.
     let library: ImageLibrary
     var namedImages: Set<Int> = []
@@ -130,6 +131,7 @@ package final class World {
         arrays = ArrayWorkload(seed: scenario.seed)
         timed = TimeWorkload(seed: scenario.seed)
         drains = DrainWorkload(seed: scenario.seed)
+        software = SoftwareWorkload(seed: scenario.seed)
         let logStoreWait = BlobTiming(profile: scenario.profile).logStoreWait
         outputChecker = OutputChecker(storeWait: logStoreWait / VirtualClock.rateMax)
         faults = Faults(
@@ -305,6 +307,7 @@ package final class World {
         case .loadTimeZone(let name):
             let event = NodeEvent.timeZone(name, zoneRules(named: name))
             queue.insert(.tell(machine.index, life: machine.life, event), at: now + 1_000_000)
+        case .checkSystemFiles(let paths): checkSystemFiles(paths, on: machine)
         case .keepKey:
             break  // Nobody renews a key in this world.
         case .reply(let request, let reply):
@@ -320,6 +323,9 @@ package final class World {
         guard machine.life == life else { return }
         checkQueues(of: machine)
         checkShares(of: machine)
+        if !clients.jobs.isEmpty {
+            software.install(on: machine.index, duringFaults: isSafetyPhase)
+        }
         tell(machine, .wallClock(machine.clock.wall(at: now)))
         tell(
             machine,

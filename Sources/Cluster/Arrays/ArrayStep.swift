@@ -25,6 +25,8 @@ struct ArrayStep {
     /// Chunks without a row to take from the stealer, and to give to it.
     var withdrawn: [Int] = []
     var offered: [ChunkWindow.Offer] = []
+    /// See `ChunkWindow.backlogTime`.
+    var backlogTime = Duration.zero
     /// Rows that were held back and may run.
     var admitted: [Int] = []
     /// Chunks to close in the lock as stopped.
@@ -53,14 +55,15 @@ struct ArrayStep {
     ) -> [Action] {
         let id = array.id
         var actions = index.withdraw(withdrawn, of: names)
-        for offer in offered {
-            let task = names.id(ofChunk: offer.number)
+        let chunks = offered.map { names.id(ofChunk: $0.number) }
+        for (task, offer) in zip(chunks, offered) {
             index.offers[task] = ChunkID(array: id, number: offer.number)
             actions.append(
                 .scheduler(
                     .chunkOffered(
                         task, array.spec.resources, QueueKey(array.spec), waited: offer.waited)))
         }
+        if !chunks.isEmpty { actions.append(.yieldToData(of: id, chunks, waited: backlogTime)) }
         actions += admitted.map { .reconsider(names.id(ofChunk: $0)) }
         let stop = TaskOutcome(kind: .canceled)
         for number in stopped {

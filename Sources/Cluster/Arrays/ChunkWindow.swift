@@ -36,6 +36,12 @@ struct ChunkWindow: Sendable {
     private var marks: (older: Mark, newer: Mark)?
     /// How many of the next offers need no steal delay.
     private var promptCount = 0
+    /// The time in which chunks were on offer, less the time in which none was.
+    ///
+    /// The delay for missing data counts it as waited. A chunk's own time would not do: under a limit
+    /// on parallel members each may wait only briefly, and the array would never leave its first nodes.
+    private(set) var backlogTime = Duration.zero
+    private var lastRefill: (time: Instant, hadOffers: Bool)?
 
     // MARK: Events
 
@@ -84,6 +90,11 @@ struct ChunkWindow: Sendable {
             offers.append(Offer(number: number, waited: waited(number, isPrompt, at: now)))
         }
         promptCount = 0
+        if let (time, hadOffers) = lastRefill {
+            let sum = backlogTime + (hadOffers ? now - time : time - now)
+            backlogTime = min(max(sum, .zero), StealPolicy.dataDelayLimit)
+        }
+        lastRefill = (now, !offered.isEmpty)
         return offers
     }
 

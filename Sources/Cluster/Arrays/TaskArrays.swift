@@ -24,7 +24,6 @@ struct TaskArrays: Sendable {
 
     private let node: NodeID
     private let mutation: NodeMutation?
-    private var eligibility: Eligibility
     private let inputsWait: Duration
     private var tracked: [TaskID: TrackedArray] = [:]
     private var index = ArrayIndex()
@@ -40,21 +39,10 @@ struct TaskArrays: Sendable {
     init(node: NodeID, _ configuration: NodeConfiguration, _ table: TaskTable, at now: Instant) {
         self.node = node
         mutation = configuration.mutation
-        eligibility = Eligibility(configuration)
         inputsWait = BlobTiming(profile: configuration.profile).inputsWait
         lastStep = now
         for record in table.records where record.spec.array != nil {
             _ = changed(record.id, table, at: now)
-        }
-    }
-
-    /// The node's capacity has changed, and with it the arrays that it can run.
-    mutating func reconfigure(_ configuration: NodeConfiguration, _ table: TaskTable) {
-        eligibility = Eligibility(configuration)
-        for id in index.open.sorted() {
-            guard let spec = table.record(id)?.spec else { continue }
-            let isEligible = eligibility.check(spec) == nil
-            modify(id) { $0.isEligible = isEligible }
         }
     }
 
@@ -86,11 +74,15 @@ struct TaskArrays: Sendable {
         return index.withdraw(array.withdrawAll(), of: array.names)
     }
 
-    /// Takes in what an array's dependencies have come to.
+    /// Takes in what an array's dependencies have come to, and whether this node can run it.
     mutating func review(
-        _ array: TaskID, _ verdict: DependencyVerdict, isHeldBack: Bool, at now: Instant
+        _ array: TaskID, _ verdict: DependencyVerdict, isHeldBack: Bool, isEligible: Bool,
+        at now: Instant
     ) {
-        modify(array) { $0.review(verdict, isHeldBack: isHeldBack, at: now) }
+        modify(array) {
+            $0.isEligible = isEligible
+            $0.review(verdict, isHeldBack: isHeldBack, at: now)
+        }
     }
 
     // MARK: The lock
@@ -274,9 +266,7 @@ struct TaskArrays: Sendable {
         let wasCanceled = tracked[id]?.isCanceled
         if wasCanceled == nil {
             tracked[id] = TrackedArray(
-                id, spec, isEligible: eligibility.check(record.spec) == nil,
-                inputsWait: inputsWait, mutation: mutation,
-                at: now)
+                id, spec, inputsWait: inputsWait, mutation: mutation, at: now)
         }
         modify(id) { $0.update(array: record, at: now) }
         var actions: [Action] = []

@@ -8,7 +8,7 @@ struct TrackedArray: Sendable {
     let names: PartNames
     private let mutation: NodeMutation?
     /// Whether this node can run the chunks at all.
-    var isEligible: Bool
+    var isEligible = false
     private(set) var progress: ArrayProgress
     private var window = ChunkWindow()
     private var closer: ArrayCloser
@@ -29,12 +29,11 @@ struct TrackedArray: Sendable {
     private var isChanged = false
 
     init(
-        _ id: TaskID, _ spec: ArraySpec, isEligible: Bool, inputsWait: Duration,
-        mutation: NodeMutation?, at now: Instant
+        _ id: TaskID, _ spec: ArraySpec, inputsWait: Duration, mutation: NodeMutation?,
+        at now: Instant
     ) {
         names = PartNames(array: id)
         self.mutation = mutation
-        self.isEligible = isEligible
         progress = ArrayProgress(spec)
         closer = ArrayCloser(at: now)
         startFailures = StartFailures(wait: inputsWait)
@@ -257,6 +256,7 @@ struct TrackedArray: Sendable {
         step.offered = window.refill(
             count: context.mayBegin ? context.windowCount - window.offered.count : 0,
             below: gateEnd, progress.begun, retryFactor: 1 + context.rank, at: context.now)
+        step.backlogTime = window.backlogTime
         step.wake(at: window.nextDeadline)
     }
 }

@@ -8,9 +8,16 @@ enum MissingInputs {
     /// The reason of an attempt whose inputs could not be fetched.
     static func text(_ cause: String) -> String { OutcomeReason.Cause.inputsMissing(cause).text }
 
+    /// How many characters of the end of a folder's path a reason has.
+    private static let pathLengthMax = 128
+
     /// Says what a missing tree is to a task, unless it is the task's own inputs.
     static func cause(_ cause: String, of tree: BlobDigest, in spec: TaskSpec) -> String {
         if tree == spec.entries?.digest { return "the array's entries: \(cause)" }
+        if let folder = spec.software?.folders.first(where: { $0.tree.digest == tree }) {
+            // The reason is stored in every attempt's row, and a path may be long.
+            return "the folder \(folder.path.suffix(pathLengthMax)): \(cause)"
+        }
         let source = spec.files?.imports.first { $0.trees.contains(tree) }
         return source.map { "the outputs of task \($0.parent): \(cause)" } ?? cause
     }

@@ -28,6 +28,8 @@ struct TreeIndex: Sendable {
         fileprivate(set) var time: WallTime
         /// The node that last made or used the tree, and so is likely to have it.
         fileprivate(set) var likelyHolder: NodeID?
+        /// Its sketch, if one of the tasks has brought one.
+        fileprivate(set) var sketch: TreeSketch?
 
         /// Whether the tree must not be evicted.
         var isPinned: Bool { pinCount > 0 }
@@ -102,6 +104,7 @@ struct TreeIndex: Sendable {
         if spec.requiredFeatures == .release3 { release3Tasks.insert(task) }
         if unclaimed.remove(task) != nil { claimParts(of: task, for: spec.submitter) }
         var changed = name(TreeIndex.references(of: record), in: record, table)
+        for sketch in spec.sketches { uses[sketch.tree]?.sketch = sketch }
         guard case .results(let array, _) = spec.arrayRole, let chunks = unpaged[array] else {
             return changed
         }

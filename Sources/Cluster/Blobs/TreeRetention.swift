@@ -24,6 +24,8 @@ struct TreeRetention: Sendable {
     private var trees: [BlobDigest: Entry] = [:]
     /// Since when no task has named each of these stored trees.
     private var unnamed: [BlobDigest: Instant] = [:]
+    /// What those of the trees hold that a task has described.
+    private(set) var samples = StoredSamples()
     private(set) var usedBytes: UInt64 = 0
     private(set) var budgetBytes: UInt64?
     /// Whether the store has reported its usage since the last drop.
@@ -71,6 +73,12 @@ struct TreeRetention: Sendable {
     mutating func remove(_ tree: BlobDigest) {
         trees[tree] = nil
         unnamed[tree] = nil
+        samples.remove(tree)
+    }
+
+    /// A task has a sketch of a tree, which may be on disk.
+    mutating func describe(_ sketch: TreeSketch) {
+        if trees[sketch.tree] != nil { samples.add(sketch) }
     }
 
     /// A client or a peer counts on a stored tree; its grace period starts again.

@@ -97,7 +97,9 @@ struct TreeService: Sendable {
 
     /// A task's record has changed, or was collected.
     mutating func taskChanged(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
-        let trees = table.record(task).map { index.update($0, table) } ?? index.remove(task, table)
+        let record = table.record(task)
+        let trees = record.map { index.update($0, table) } ?? index.remove(task, table)
+        for sketch in record?.spec.sketches ?? [] { stored.describe(sketch) }
         return trees.flatMap { tree in
             stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)
         }
@@ -184,6 +186,7 @@ struct TreeService: Sendable {
 
     private mutating func add(_ tree: StoredTree, at now: Instant) -> [Action] {
         let timers = stored.add(tree, isNamed: isProtected(tree.digest), at: now)
+        if let sketch = index[tree.digest]?.sketch { stored.describe(sketch) }
         return timers + watch(tree.digest, at: now) + fetches.stored(tree.digest)
     }
 

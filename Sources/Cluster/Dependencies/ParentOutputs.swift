@@ -40,6 +40,13 @@ struct ParentOutputs {
         }
     }
 
+    /// The trees that a task takes from parents that are no arrays, whose outputs lie on many nodes.
+    static func ofSingleTasks(for spec: TaskSpec, _ table: TaskTable) -> [FileTree] {
+        spec.dependencies.filter { $0.upload != nil }.compactMap {
+            table.record($0.parent)?.outcome?.reason.outputs.files
+        }
+    }
+
     /// Whether this node knows what an ended parent has left: for an array, every chunk's result.
     ///
     /// An array's close may arrive before its summary and its pages.

@@ -17,6 +17,7 @@ extension TreeService {
     var queues: [NodeQueue] {
         [
             NodeQueue("fetches of trees", fetches.count, max: FetchQueue.countMax),
+            NodeQueue("sketches of trees", stored.samples.count, max: stored.count),
             NodeQueue("waits for copies of trees", copies.count, max: TreeCopies.countMax),
             NodeQueue(
                 "searches for trees", searches.count,

@@ -53,7 +53,9 @@ struct PlacementReport {
         if let wait = missingLabel { return wait }
         let summary = ObstacleSummary(nodes)
         let dead = members.filter {
+            // Only a running node looks for system files.
             $0.state == .dead && isConfirmed($0) && lasting(on: $0).isEmpty
+                && record.spec.hostFiles.isEmpty
         }
         let start = dead.map(\.name).min().map { "start \($0), which can run it but is dead" }
         let remedies = [start].compactMap { $0 } + summary.remedies
@@ -247,6 +249,7 @@ struct PlacementReport {
         {
             needs.append("the input files")
         }
+        if record.spec.software?.folders.isEmpty == false { needs.append("the software") }
         guard record.state == .claimed, !needs.isEmpty else { return nil }
         guard let missing = missingImage(on: holder) ?? missingInputs else {
             return "is fetching or unpacking " + needs.joined(separator: " and ")
@@ -280,7 +283,7 @@ struct PlacementReport {
 
     /// What a member's settings and its drain put in the way.
     private func lasting(on member: NodeStatus) -> [Ineligibility] {
-        let own = member.id == node ? scheduler.eligibility.reasons(against: record.spec) : []
+        let own = member.id == node ? scheduler.obstacles(to: record.spec) : []
         guard own.isEmpty, let metadata = metadata(of: member) else { return own }
         return Eligibility.reasons(against: record.spec, on: metadata)
     }

@@ -38,16 +38,23 @@ struct TroubleWatch: Sendable {
     }
 
     /// Updates the metadata that this node advertises, if that is due.
-    mutating func announce(_ troubles: [NodeTrouble], in advertised: NodeMetadata, at now: Instant)
-        -> [Action]
-    {
-        guard let told = advertised.report?.troubles else { return [] }
+    mutating func announce(
+        _ troubles: [NodeTrouble], missingFiles: [String], in advertised: NodeMetadata,
+        at now: Instant
+    ) -> [Action] {
+        guard let told = advertised.report else { return [] }
         let isHeld = lastAnnouncement.map { now - $0 < TroubleWatch.holdTime } ?? false
-        let bits = troubles.reduce(isHeld ? told : 0) { $0 | $1.bit }
-        guard bits != told else { return [] }
-        lastAnnouncement = now
         var metadata = advertised
-        metadata.report?.troubles = bits
+        metadata.report?.troubles = troubles.reduce(isHeld ? told.troubles : 0) { $0 | $1.bit }
+        let kept = isHeld ? told.missingFiles : []
+        let files = kept + missingFiles.map(NodeAbilities.key).filter { !kept.contains($0) }
+        metadata.report?.missingFiles = Array(files.prefix(NodeReport.missingFilesMax))
+        while metadata.report?.missingFiles.isEmpty == false, !metadata.isWithinBounds {
+            metadata.report?.missingFiles.removeLast()
+        }
+        metadata.report?.missingFiles.sort()
+        guard metadata.report != told else { return [] }
+        lastAnnouncement = now
         return [.gossip(.updateMetadata(metadata))]
     }
 

@@ -1,4 +1,4 @@
-import Model
+package import Model
 
 /// The containers that can't be created until their image and all their input trees are on this node.
 struct CreationWaits: Sendable {
@@ -87,7 +87,12 @@ extension TaskSpec {
     var entries: FileTree? { array?.entries ?? chunk?.entries }
 
     /// The trees that come with the task's submission.
-    var submittedTrees: [BlobDigest] { [files?.inputs, entries].compactMap { $0?.digest } }
+    package var uploads: [FileTree] {
+        [files?.inputs, entries].compactMap { $0 } + (software?.folders.map(\.tree) ?? [])
+    }
+
+    /// Their digests.
+    var submittedTrees: [BlobDigest] { uploads.map(\.digest) }
 
     /// All trees that the task's container is made from.
     var inputTrees: [BlobDigest] { submittedTrees + (files?.imports.flatMap(\.trees) ?? []) }
@@ -103,7 +108,8 @@ extension FileTree {
 extension Allocation {
     /// How long creating the container may take; its files add up to a day.
     var creationTimeMax: Duration {
-        let unpackTime = importTime + (spec.files?.inputs?.unpackTime ?? .zero)
+        let folders = spec.software?.folders.map(\.tree.unpackTime) ?? []
+        let unpackTime = folders.reduce(importTime + (spec.files?.inputs?.unpackTime ?? .zero), +)
         return ContainerSupervisor.creationTimeMax + min(unpackTime, .seconds(86_400))
     }
 }

@@ -171,6 +171,14 @@ struct ImageReplica: Sendable {
         }
     }
 
+    /// The size of a task's image, unless it is known to be here, or its name has come to mean another.
+    func missingBytes(of rootfs: RootFilesystem) -> UInt64 {
+        guard case .image(let name, let digest?) = rootfs, !complete.contains(digest),
+            let entry = catalog.resolve(name)?.entry, entry.digest == digest
+        else { return 0 }
+        return entry.sizeBytes
+    }
+
     /// When `.deadlineReached` is next wanted.
     var nextDeadline: Instant? {
         var next = nextOffer

@@ -27,6 +27,8 @@ struct Submission: Sendable {
         var resolved = try Submission.resolvingImage(of: requested, known: known, catalog)
         // A repeat may come under another token, and older nodes record no submitter.
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
+        // An older node would take a repeat, which has no sketches there, for a different task.
+        resolved.sketches = known?.sketches ?? (features.isOpen(.release3) ? resolved.sketches : [])
         if let first = known?.schedule {
             resolved.schedule?.start = first.start
             resolved.schedule?.repeatsAfter = first.repeatsAfter
@@ -104,6 +106,15 @@ struct Submission: Sendable {
                 "the task has more than \(TaskFiles.downloadsMax) download patterns, or one that is "
                     + "longer than \(TaskFiles.pathSizeBytesMax) bytes")
         }
+        if let software = spec.software,
+            spec.files == nil || (try? TaskSoftware(decoding: software.encoded)) != software
+        {
+            throw Refusal(
+                .invalid,
+                "a task with software needs files, and may have \(TaskSoftware.countMax) folders, "
+                    + "links, search paths and system files each, with paths of up to "
+                    + "\(TaskFiles.pathSizeBytesMax) bytes")
+        }
         guard spec.isReadable else {
             throw Refusal(
                 .invalid,
@@ -117,7 +128,9 @@ struct Submission: Sendable {
 extension TaskSpec {
     /// The level that a node needs to understand the task.
     var requiredFeatures: FeatureLevel {
-        guard schedule?.repeatsAfter == nil, due?.isRepeat != true else { return .release3 }
+        guard software == nil, schedule?.repeatsAfter == nil, due?.isRepeat != true else {
+            return .release3
+        }
         guard scheduleRole == nil, notBefore == nil else { return .schedules }
         guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
         return files == nil ? .initial : .files

@@ -43,6 +43,8 @@ enum Action {
     // MARK: For other components
 
     case scheduler(Scheduler.Event)
+    /// Put off an array's new candidates if its data is elsewhere, less the time that it has waited.
+    indirect case yieldToData(of: TaskID, [TaskID], waited: Duration)
     /// Have the scheduler look at its candidates again.
     case wakeScheduler
     case gate(StartGate.Command)

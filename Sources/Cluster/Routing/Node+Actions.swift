@@ -34,6 +34,10 @@ extension Node {
         case .scheduler(let event):
             troubleWatch.note(event, at: now)
             perform(scheduler.handle(event, at: now), at: now, emit: emit)
+        case .yieldToData(let array, let chunks, let waited):
+            guard let spec = table.record(array)?.spec else { break }
+            perform(
+                yieldToData(of: spec, chunks, since: now - waited, at: now), at: now, emit: emit)
         case .wakeScheduler: scheduler.wake()
         case .gate(let command): perform(gate.handle(command, table, at: now), at: now, emit: emit)
         case .supervisor(let command): supervisor(command, at: now, emit: emit)

@@ -43,7 +43,9 @@ extension Node {
     /// Keeps named trees, logs, verdicts and the versions that may join in step with a task's record.
     mutating func index(_ task: TaskID, at now: Instant, emit: (NodeEffect) -> Void) {
         perform(trees.taskChanged(task, table, at: now), at: now, emit: emit)
-        if let record = table.record(task) { logs.taskChanged(record) }
+        let record = table.record(task)
+        if let record { logs.taskChanged(record) }
+        perform(scheduler.systemFiles.taskChanged(task, record), at: now, emit: emit)
         membership.requiredFeatures = min(trees.index.requiredFeatures, configuration.features)
         perform(gate.taskChanged(task, table, scheduler.stealer.ring, at: now), at: now, emit: emit)
     }

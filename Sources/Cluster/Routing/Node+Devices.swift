@@ -9,7 +9,6 @@ extension Node {
         configuration.capacity.counts = offer.counts
         configuration.devices = offer.devices
         scheduler.reconfigure(configuration)
-        arrays.reconfigure(configuration, table)
         let actions = lifecycle.drain.advertise(configuration.metadata, in: membership)
         perform(actions, at: now, emit: emit)
         for id in supervisor.devicesChanged(offer) {

@@ -145,6 +145,9 @@ extension Node {
     /// Why the cluster takes no tasks with files; `nil` when it does.
     package var filesRefusal: Refusal? { features.refusal(of: .files) }
 
+    /// Why the cluster takes no tasks with installed folders; `nil` when it does.
+    package var softwareRefusal: Refusal? { features.refusal(of: .release3) }
+
     /// Whether a task of this submitter names a tree as its inputs, entries, outputs or log.
     package func isTree(_ tree: BlobDigest, namedBy submitter: String) -> Bool {
         trees.index.isNamed(tree, by: submitter)
@@ -152,6 +155,9 @@ extension Node {
 
     /// Whether a tree is on this node's disk.
     package func hasTree(_ tree: BlobDigest) -> Bool { trees.stored[tree] != nil }
+
+    /// A tree's sketch, if a task in the table has one.
+    package func sketch(of tree: BlobDigest) -> TreeSketch? { trees.index[tree]?.sketch }
 
     /// How much of a tree other nodes have received, while a `copyTree` is pending.
     package func copiedBytes(of tree: BlobDigest) -> UInt64 { trees.copies.copiedBytes(of: tree) }

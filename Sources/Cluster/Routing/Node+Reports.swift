@@ -97,6 +97,7 @@ extension Node {
             NodeQueue("cancel holds", gate.holds.count, max: CancelHolds.countMax),
             NodeQueue("start times", gate.delays.count, max: 2 * table.heldMax),
             NodeQueue("snapshots", snapshots.count, max: Snapshots.countMax),
+            scheduler.systemFiles.queue,
         ] + replica.queues + trees.queues
     }
 }

@@ -70,7 +70,8 @@ extension Node {
         guard record.isTask else { return }
         if record.spec.array != nil {
             return arrays.review(
-                task, gate.verdict(of: record), isHeldBack: gate.holdsBack(record), at: now)
+                task, gate.verdict(of: record), isHeldBack: gate.holdsBack(record),
+                isEligible: scheduler.mayRun(record.spec), at: now)
         }
         if let token = record.latestAttempt?.token {
             let claim = ContainerID(task: task, token: token)
@@ -87,7 +88,10 @@ extension Node {
         guard arrays.admits(record), gate.mayOffer(record), verdict.obstacle == nil else {
             return scheduler.withdraw(task)
         }
-        scheduler.review(record, isSkipped: verdict.isSkip, membership, at: now, using: &random)
+        if scheduler.review(record, isSkipped: verdict.isSkip, membership, at: now, using: &random)
+        {
+            perform(yieldToData(of: record.spec, [task], since: now, at: now), at: now, emit: emit)
+        }
     }
 
     mutating func reconsiderOpenTasks(at now: Instant, emit: (NodeEffect) -> Void) {

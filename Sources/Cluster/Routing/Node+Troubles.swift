@@ -21,7 +21,9 @@ extension Node {
         troubleWatch.update(
             isDiskFull: scheduler.stealer.pressure?.isDiskFull == true, lacksLease: lacksLease,
             at: now)
-        let actions = troubleWatch.announce(troubles(at: now), in: own.metadata, at: now)
+        let actions = troubleWatch.announce(
+            troubles(at: now), missingFiles: scheduler.systemFiles.missingForQueued,
+            in: own.metadata, at: now)
         perform(actions, at: now, emit: emit)
     }
 

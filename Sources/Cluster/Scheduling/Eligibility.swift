@@ -33,7 +33,7 @@ struct Eligibility: Sendable {
             if spec.files != nil, features < .files { return [.unknownField("files")] }
             if spec.requiredFeatures > features { return [.unknownField("arrays")] }
         }
-        var reasons = checkSize(spec) + checkPaths(spec) + checkOptions(spec)
+        var reasons = checkSize(spec) + checkPaths(spec) + checkSoftware(spec) + checkOptions(spec)
         if features != nil, let field = spec.fieldsNotUnderstood.first {
             reasons.append(.unknownField("\(field)"))
         }
@@ -88,6 +88,14 @@ struct Eligibility: Sendable {
             reasons.append(.rootfsForbidden(root))
         }
         return reasons
+    }
+
+    private func checkSoftware(_ spec: TaskSpec) -> [Ineligibility] {
+        if let wanted = spec.software?.architecture, let own = abilities.architecture, own != wanted
+        {
+            return [.otherArchitecture(own, wanted: wanted)]
+        }
+        return spec.hostFiles.filter(abilities.lacks).map(Ineligibility.missingFile)
     }
 
     private func checkOptions(_ spec: TaskSpec) -> [Ineligibility] {

@@ -22,6 +22,10 @@ enum Ineligibility: Hashable, Sendable {
     case volumeForbidden(String)
     /// The root file system is outside the allowed directories.
     case rootfsForbidden(String)
+    /// The task's software was built for another kind of machine.
+    case otherArchitecture(String, wanted: String)
+    /// The task's software needs a file of the node that is not there.
+    case missingFile(String)
     /// The task names resource limits, and the node can't enforce any.
     case noResourceLimits
     /// The task adds a capability that is not allowed.
@@ -70,6 +74,9 @@ extension Ineligibility: CustomStringConvertible {
         case .volumeForbidden(let path): "does not allow the volume \(path) (--allow-volume)"
         case .rootfsForbidden(let path):
             "does not allow the root file system \(path) (--allow-volume)"
+        case .otherArchitecture(let own, let wanted):
+            "has the architecture \(own), and the task's software is built for \(wanted)"
+        case .missingFile(let path): "does not have \(path), which the task's software needs"
         case .noResourceLimits: "can't limit memory, CPU or processes: it is rootless"
         case .capabilityForbidden(let name): "does not allow the capability \(name) (--allow-cap)"
         case .hostNetworkForbidden: "does not allow host networking (--allow-host-network)"
@@ -104,6 +111,8 @@ extension Ineligibility {
             "add a node that has \(wanted.count) of the resource \(wanted.name)"
         case .volumeForbidden(let path), .rootfsForbidden(let path):
             restart(with: "--allow-volume", path)
+        case .otherArchitecture(_, let wanted): "add a node with the architecture \(wanted)"
+        case .missingFile(let path): "install \(path) on \(node)"
         case .noResourceLimits:
             "submit the task with --best-effort to run it without limits (or \(asRoot))"
         case .capabilityForbidden(let name): restart(with: "--allow-cap", name)

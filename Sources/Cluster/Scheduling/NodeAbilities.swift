@@ -26,6 +26,10 @@ struct NodeAbilities: Sendable {
 
     private let flags: Flags
     private let grants: Grants
+    /// Its machine, if it says.
+    let architecture: String?
+    /// Fingerprints of the system files that a peer says it lacks; `SystemFiles` has this node's.
+    private let missingFiles: [UInt32]
 
     /// This node's own.
     init(_ configuration: NodeConfiguration) {
@@ -41,11 +45,14 @@ struct NodeAbilities: Sendable {
         grants = .named(
             directories: configuration.volumesAllowed,
             capabilities: configuration.capabilitiesAllowed)
+        (architecture, missingFiles) = (configuration.architecture, [])
     }
 
     /// A peer's; whatever it does not report counts as `assumption`.
     init(_ member: NodeMetadata, assuming assumption: Bool) {
         grants = member.report?.grants.map(Grants.fingerprints) ?? .assumed(assumption)
+        architecture = member.report?.architecture
+        missingFiles = member.report?.missingFiles ?? []
         if let report = member.report {
             flags = Flags(rawValue: report.abilities)
         } else {
@@ -57,12 +64,20 @@ struct NodeAbilities: Sendable {
 
     /// What peers are told.
     var report: NodeReport {
-        guard case .named(let directories, let capabilities) = grants else {
-            return NodeReport(abilities: flags.rawValue, grants: nil)
-        }
+        var report = NodeReport(abilities: flags.rawValue, grants: nil)
+        report.architecture = architecture
+        guard case .named(let directories, let capabilities) = grants else { return report }
         // A directory begins with a slash, and a capability never does.
-        let fingerprints = (directories + capabilities).map { Self.hash($0.utf8) }
-        return NodeReport(abilities: flags.rawValue, grants: Set(fingerprints).sorted())
+        report.grants = Set((directories + capabilities).map(Self.key)).sorted()
+        return report
+    }
+
+    /// The fingerprint by which peers know a path or a capability.
+    static func key(_ name: String) -> UInt32 { hash(name.utf8) }
+
+    /// Whether the node is known to lack a system file.
+    func lacks(file: String) -> Bool {
+        !missingFiles.isEmpty && missingFiles.contains(Self.key(file))
     }
 
     func has(_ flag: Flags) -> Bool { flags.contains(flag) }
@@ -96,7 +111,7 @@ struct NodeAbilities: Sendable {
         case .assumed(let isAllowed): isAllowed
         case .named(_, let capabilities): names.contains(where: capabilities.contains)
         case .fingerprints(let allowed):
-            names.contains { allowed.contains(Self.hash($0.utf8)) }
+            names.contains { allowed.contains(Self.key($0)) }
         }
     }
 

@@ -17,7 +17,7 @@ struct Scheduler: Sendable {
         case containerCreated
         /// A container could not be created, for a reason that may affect other tasks too.
         case creationFailed(TaskID, _ reason: String)
-        /// Other nodes get the first chance at the task until then.
+        /// Other nodes get the first chance at the task until then: it failed here, or its data is elsewhere.
         case yielded(TaskID, until: Instant)
         /// The task needs no claim, or is about to be offered afresh.
         case withdrawn(TaskID)
@@ -52,7 +52,9 @@ struct Scheduler: Sendable {
     private let node: NodeID
     private let mutation: NodeMutation?
     /// Which tasks this node can run at all.
-    private(set) var eligibility: Eligibility
+    private var eligibility: Eligibility
+    /// Whether it has the files of its own that their software needs.
+    var systemFiles: SystemFiles
     /// The queue of candidates, and this node's free resources.
     private(set) var stealer: Stealer
     /// Which node holds which task, according to the table.
@@ -64,10 +66,11 @@ struct Scheduler: Sendable {
     /// When each claim that the lock has not answered yet was requested.
     private var requestTimes: [TaskID: Instant] = [:]
 
-    init(node: NodeID, configuration: NodeConfiguration) {
+    init(node: NodeID, configuration: NodeConfiguration, restored: some Sequence<TaskRecord>) {
         self.node = node
         mutation = configuration.mutation
         eligibility = Eligibility(configuration)
+        systemFiles = SystemFiles(takesTasks: configuration.takesTasks, restored: restored)
         stealer = Stealer(policy: configuration.policy, capacity: configuration.capacity)
     }
 
@@ -130,14 +133,16 @@ struct Scheduler: Sendable {
     }
 
     /// Makes a task a candidate or withdraws it; this node must not hold its newest attempt.
+    ///
+    /// - Returns: Whether it has just become a candidate to run.
     mutating func review(
         _ record: TaskRecord, isSkipped: Bool = false, _ membership: Membership, at now: Instant,
         using random: inout SeededGenerator
-    ) {
-        guard isUnattended(record, membership) else { return withdraw(record.id) }
+    ) -> Bool {
         let onlyCloses = record.isCancelRequested || record.state.isTerminal || isSkipped
-        guard onlyCloses || eligibility.check(record.spec) == nil else {
-            return withdraw(record.id)
+        guard isUnattended(record, membership), onlyCloses || mayRun(record.spec) else {
+            withdraw(record.id)
+            return false
         }
         // A task that only needs closing fits anywhere, and is queued afresh before all others.
         let resources = onlyCloses ? .zero : record.demand(on: node, membership)
@@ -145,9 +150,10 @@ struct Scheduler: Sendable {
         if stealer.resources(of: record.id) != resources || stealer.key(of: record.id) != key {
             withdraw(record.id)
         }
-        guard !stealer.knows(record.id) else { return }
+        guard !stealer.knows(record.id) else { return false }
         stealer.offer(record.id, resources: resources, key: key, at: now, generator: random.split())
         delay(record, onlyCloses: onlyCloses, membership, at: now)
+        return !onlyCloses
     }
 
     /// Takes a task out of the queue.
@@ -271,8 +277,7 @@ struct Scheduler: Sendable {
         // Any node may claim a task only to close it, and reserves nothing for that. If a newer
         // row made the task runnable meanwhile, neither eligibility nor room has been checked.
         let spec = record.spec
-        guard eligibility.check(spec) == nil,
-            reserved == spec.resources || stealer.hasRoom(for: spec.resources)
+        guard mayRun(spec), reserved == spec.resources || stealer.hasRoom(for: spec.resources)
         else { return [release, .reconsider(id.task)] }
         return [.supervisor(.run(Claim(id: id, session: session, spec: spec, count: count)))]
     }
@@ -313,6 +318,18 @@ struct Scheduler: Sendable {
     }
 
     // MARK: Queries
+
+    /// Whether this node is known to be able to run a task, once it has room.
+    func mayRun(_ spec: TaskSpec) -> Bool {
+        eligibility.check(spec) == nil
+            && (systemFiles.missing(for: spec) == [] || mutation.isOn(.ignoresSystemFiles))
+    }
+
+    /// Every known reason why this node can't run a task.
+    func obstacles(to spec: TaskSpec) -> [Ineligibility] {
+        eligibility.reasons(against: spec)
+            + (systemFiles.missing(for: spec) ?? []).map(Ineligibility.missingFile)
+    }
 
     /// Whether the lock has freed a task that the table still shows as held.
     func isClaimVoid(_ record: TaskRecord) -> Bool {

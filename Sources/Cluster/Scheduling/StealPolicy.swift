@@ -64,6 +64,8 @@ package struct StealPolicy: Sendable {
     package let name: String
     /// What it does, in half a line.
     package let summary: String
+    /// The longest that a node waits in addition because it lacks a task's data; 0…`dataDelayLimit`.
+    package var dataDelayMax: Duration = .seconds(3)
     /// How it waits.
     package var rule: any StealRule { holder.rule }
     private let holder: Holder
@@ -77,6 +79,9 @@ package struct StealPolicy: Sendable {
             self.rule = rule
         }
     }
+
+    /// The largest `dataDelayMax`.
+    package static let dataDelayLimit: Duration = .seconds(10)
 
     /// Makes a policy.
     package init(_ name: String, _ summary: String, _ rule: some StealRule) {

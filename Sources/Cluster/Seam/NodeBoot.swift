@@ -68,6 +68,8 @@ package struct NodeConfiguration: Sendable {
     package var devices: [Device] = []
     /// Labels `K=V`, sorted.
     package var labels: [String] = []
+    /// The machine, as `uname -m` prints it; `nil` takes software for any.
+    package var architecture: String?
     /// Timing of membership and lock.
     package var profile: TimingProfile = .lan {
         didSet { lock = LockConfiguration(profile: profile) }

@@ -43,6 +43,9 @@ package enum NodeEffect: Sendable {
     case keepKey(PublicKey)
     /// Read the rules of an IANA time zone, then answer `timeZone` in any case.
     case loadTimeZone(String)
+    /// Look for these paths as a task without an image would, then answer `systemFilesChecked` in any
+    /// case; one at a time.
+    case checkSystemFiles([String])
     /// Answer a client's request.
     case reply(RequestID, NodeReply)
     /// End the process with this error: the node must not go on. It wants nothing more from then on.

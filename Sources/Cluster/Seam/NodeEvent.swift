@@ -33,6 +33,8 @@ package enum NodeEvent: Sendable {
     case wallClock(WallTime)
     /// The answer to `loadTimeZone`; `nil` when the machine lacks the zone.
     indirect case timeZone(String, ZoneRules?)
+    /// The answer to `checkSystemFiles`: the paths at which a task would find nothing.
+    case systemFilesChecked(missing: [String])
     /// How busy the machine really is; sent at least every few seconds.
     case pressure(MachinePressure)
     /// Time for the checks that have no deadline; sent every few seconds.

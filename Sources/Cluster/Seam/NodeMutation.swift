@@ -20,6 +20,10 @@ package enum NodeMutation: String, MutationSwitch {
     case acknowledgesBeforeCopy
     /// Makes no new copy of a file tree when a holder is lost.
     case skipsRepair
+    /// Runs a task's software whether or not the node has the system files that it needs.
+    case ignoresSystemFiles
+    /// Asks for a task as soon without its data as with it.
+    case ignoresMissingData
     /// Lets a chunk start for every closed one, also a stopped or a later one.
     case countsStoppedChunks
     /// Closes a canceled array without closing its chunks.

@@ -75,6 +75,10 @@ extension NodeMetadata: WireCodable {
             if let grants = report.grants {
                 fields.field(13) { $0.list(grants) { $0.varint(UInt64($1)) } }
             }
+            if let machine = report.architecture { fields.field(14) { $0.string(machine) } }
+            if !report.missingFiles.isEmpty {
+                fields.field(15) { $0.list(report.missingFiles) { $0.varint(UInt64($1)) } }
+            }
         }
         writer.blob(fields.bytes)
     }
@@ -108,11 +112,15 @@ extension NodeMetadata: WireCodable {
                 report = NodeReport(abilities: try content.byte(), grants: nil)
                 let troubles = try content.raw(2).reduce(0) { $0 << 8 | UInt16($1) } as UInt16
                 report?.troubles = troubles
-            case 13:
-                let grants = try content.list(max: NodeMetadata.sizeBytesMax) {
+            case 13, 15:
+                let fingerprints = try content.list(max: NodeMetadata.sizeBytesMax) {
                     (reader) throws(CodecError) in try reader.varint32()
                 }
-                report?.grants = grants
+                if tag == 13 { report?.grants = fingerprints }
+                if tag == 15 { report?.missingFiles = fingerprints }
+            case 14:
+                let machine = try content.string(max: TaskSoftware.architectureSizeBytesMax)
+                report?.architecture = machine
             default:
                 return false
             }

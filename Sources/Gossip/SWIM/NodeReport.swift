@@ -9,6 +9,13 @@ package struct NodeReport: Hashable, Sendable {
     package var troubles: UInt16 = 0
     /// Fingerprints of the directories and capabilities that it allows; `nil` when they did not fit.
     package var grants: [UInt32]?
+    /// Its machine, as `uname -m` prints it.
+    package var architecture: String?
+    /// Fingerprints of system files that it lacks and that queued tasks need, as many as fit.
+    package var missingFiles: [UInt32] = []
+
+    /// The most `missingFiles` that a node announces.
+    package static let missingFilesMax = 16
 
     /// Makes a report without troubles.
     package init(abilities: UInt8, grants: [UInt32]?) {

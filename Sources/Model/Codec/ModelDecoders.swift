@@ -46,6 +46,7 @@ package enum ModelDecoders {
         ByteDecoder(TaskFiles.self),
         ByteDecoder(TaskID.self),
         ByteDecoder(TaskOutcome.self),
+        ByteDecoder(TaskSoftware.self),
         // What is not said has its default, which is written.
         ByteDecoder(TaskSpec.self, .settled),
         ByteDecoder(TerminalSize.self),

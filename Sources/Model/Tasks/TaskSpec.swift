@@ -38,6 +38,10 @@ package struct TaskSpec: Hashable, Sendable {
     package var labels: [String] = []
     /// What the task finds in `/work`; `nil` when it has no such folder.
     package var files: TaskFiles?
+    /// The installed folders that travel with it; a task that has them also has `files`.
+    package var software: TaskSoftware?
+    /// What its large trees hold; the submitting node sets them, and they only affect where it runs.
+    package var sketches: [TreeSketch] = []
     /// What the record is to an array; `nil` for a task that has nothing to do with one.
     package var arrayRole: ArrayRole?
     /// The tasks that must end first.
@@ -89,6 +93,8 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(70, \.scheduleRole, .codable),
         .optional(72, \.account, .codable),
         .list(77, \.retried, of: .retriedArray, max: RetriedArray.countMax),
+        .optional(78, \.software, .codable),
+        .list(79, \.sketches, of: .sketch, max: TreeSketch.countMax),
     ]
 
     /// The longest name of a submitter, in bytes.

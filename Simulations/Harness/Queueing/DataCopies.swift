@@ -1,0 +1,27 @@
+/// Which worker of a `QueueingSystem` has which data set, and since when; none is ever dropped.
+struct DataCopies {
+    private struct Copy: Hashable {
+        let number: Int
+        let worker: Int
+    }
+
+    /// When each fetched copy is complete.
+    private var arrivals: [Copy: Int64] = [:]
+    /// The size of them all.
+    private(set) var fetchedBytes: UInt64 = 0
+
+    /// Whether a worker has a data set, or is fetching it.
+    func has(_ data: StudyRun.DataSet, at worker: Int) -> Bool {
+        data.homes.contains(worker) || arrivals[Copy(number: data.number, worker: worker)] != nil
+    }
+
+    /// When a worker has a data set that it needs from `time` on; fetches it as fast as a node does.
+    mutating func need(_ data: StudyRun.DataSet, at worker: Int, from time: Int64) -> Int64 {
+        let copy = Copy(number: data.number, worker: worker)
+        if !has(data, at: worker) {
+            fetchedBytes += data.sizeBytes
+            arrivals[copy] = time + Int64(Double(data.sizeBytes) / World.fetchBytesPerSecond * 1e9)
+        }
+        return max(arrivals[copy] ?? time, time)
+    }
+}

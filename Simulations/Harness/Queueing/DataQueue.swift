@@ -1,0 +1,60 @@
+import Model
+
+/// One line before all workers that knows what is free, and where each data set is.
+///
+/// A task goes to the least loaded worker that has room and its data, and after `wait` to any that has
+/// room. A worker that gets room takes the oldest task whose data it has, or else the oldest whose wait
+/// is over.
+///
+/// Source: Zaharia et al., "Delay Scheduling" (EuroSys 2010), algorithm 2, with a time for the count.
+package struct DataQueue: ReferenceScheduler {
+    private let wait: Int64
+    /// The jobs with tasks that have not started, oldest first, and when those may go anywhere.
+    private var line: [(job: Int, waitEnd: Int64)] = []
+
+    /// Makes the scheduler.
+    package init(wait: Duration) {
+        self.wait = wait.nanoseconds
+    }
+
+    /// The job's tasks are started, or join the line.
+    package mutating func arrived(_ job: Int, in system: QueueingSystem) {
+        line.append((job, system.now + wait))
+        place(job, anywhere: wait == 0, in: system)
+        if wait > 0, system.unstarted(of: job) > 0 { system.remind(of: job, after: wait) }
+    }
+
+    /// A job's wait is over.
+    package mutating func received(_ message: QueueingSystem.Message, in system: QueueingSystem) {
+        place(message.job, anywhere: true, in: system)
+    }
+
+    /// The worker takes what suits it best.
+    package mutating func slotFreed(at worker: Int, in system: QueueingSystem) {
+        while true {
+            let fitting = line.lazy.filter { system.hasRoom(for: $0.job, at: worker) }
+            let local = fitting.first { system.hasData(for: $0.job, at: worker) }
+            guard let next = local ?? fitting.first(where: { $0.waitEnd <= system.now }) else {
+                return
+            }
+            start(next.job, on: worker, in: system)
+        }
+    }
+
+    private mutating func place(_ job: Int, anywhere: Bool, in system: QueueingSystem) {
+        while system.unstarted(of: job) > 0 {
+            let free = (0..<system.setting.workerCount).filter { system.hasRoom(for: job, at: $0) }
+            let local = free.filter { system.hasData(for: job, at: $0) }
+            let choices = local.isEmpty && anywhere ? free : local
+            guard let worker = choices.min(by: { system.load(of: $0) < system.load(of: $1) })
+            else { return }
+            start(job, on: worker, in: system)
+        }
+    }
+
+    /// As in `CentralQueue`, the task travels to its worker, and word of its end travels back.
+    private mutating func start(_ job: Int, on worker: Int, in system: QueueingSystem) {
+        system.start(job, on: worker, lead: system.delay, trail: system.delay)
+        if system.unstarted(of: job) == 0 { line.removeAll { $0.job == job } }
+    }
+}

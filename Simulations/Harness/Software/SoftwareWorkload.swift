@@ -1,0 +1,86 @@
+import Cluster
+import Model
+
+/// Lets some tasks bring software, and makes machines differ in what that needs of them.
+///
+/// It has its own generator, so that a run without software is the same as ever.
+struct SoftwareWorkload {
+    /// The architecture of most machines, for which all software is built.
+    static let architecture = "x86_64"
+    /// The system files that software may need.
+    static let files = ["/usr/bin/python3.11", "/usr/lib/libcuda.so.1"]
+
+    /// How many environments there are, and in how many versions that share nearly all their bytes.
+    private static let familyCount = 6
+    private static let versionCount = 3
+    private static let taskShare = 0.3
+
+    private var random: SeededGenerator
+    /// Whether the run has software.
+    private(set) var isOn = false
+    /// The machine with another architecture, if any.
+    private var foreigner: Int?
+    /// The files that machines lack, by index; they are installed by and by.
+    private var lacking: [Int: [String]] = [:]
+    /// Before when each daemon must not get a task, since it lacked the data at its first sight of it.
+    var earliestGrants: [Sight: Int64] = [:]
+
+    /// One daemon and one task.
+    struct Sight: Hashable {
+        let task: TaskID
+        let machine: Int
+        let life: UInt64
+    }
+
+    init(seed: UInt64) {
+        random = SeededGenerator(seed: seed ^ 0x736F_6674_7761_7265)
+    }
+
+    /// Decides whether the run has software, and what the machines are like.
+    mutating func draw(for scenario: Scenario) {
+        isOn = scenario.features >= .release3 && random.happens(scenario.softwareChance)
+        guard isOn else { return }
+        // Every majority must have a machine that can run the software.
+        if scenario.nodeCount > 2, random.happens(0.5) {
+            foreigner = random.index(below: scenario.nodeCount)
+        }
+        for index in 0..<scenario.nodeCount {
+            lacking[index] = Self.files.filter { _ in random.happens(0.5) }
+        }
+    }
+
+    /// Gives some tasks one or two folders.
+    mutating func equip(_ spec: inout TaskSpec, _ library: inout TreeLibrary) {
+        guard isOn, random.happens(Self.taskShare) else { return }
+        var software = TaskSoftware()
+        for path in ["/env", "/tools"].prefix(1 + random.index(below: 2)) {
+            let (family, version) = (
+                random.index(below: Self.familyCount), random.index(below: Self.versionCount)
+            )
+            let tree = library.tree(of: .software(family: family, version: version))
+            software.folders.append(TaskSoftware.Folder(path: path, tree: tree))
+            let samples = (0..<TreeSketch.sampleCount).map { UInt32(family << 8 | $0) }
+            spec.sketches.append(TreeSketch(tree: tree.digest, samples: samples))
+        }
+        if random.happens(0.7) { software.architecture = Self.architecture }
+        software.systemFiles = Self.files.filter { _ in random.happens(0.3) }
+        spec.software = software
+        spec.files = spec.files ?? TaskFiles(inputs: nil)
+    }
+
+    /// Now and then installs a file on a machine; all of them once the faults are over.
+    mutating func install(on machine: Int, duringFaults: Bool) {
+        guard isOn, !duringFaults || random.happens(0.1) else { return }
+        lacking[machine] = duringFaults ? lacking[machine].map { $0.dropLast() } : nil
+    }
+
+    /// A machine's architecture; `nil` in a run without software.
+    func architecture(of machine: Int) -> String? {
+        isOn ? machine == foreigner ? "aarch64" : Self.architecture : nil
+    }
+
+    /// Those of the files that a machine lacks.
+    func missing(_ files: [String], on machine: Int) -> [String] {
+        files.filter { lacking[machine]?.contains($0) == true }
+    }
+}

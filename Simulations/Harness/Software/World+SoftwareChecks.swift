@@ -1,0 +1,81 @@
+import Cluster
+import Gossip
+import Model
+
+/// Software runs only where it can, and a node without a task's data lets others go first.
+extension World {
+    /// Checks a container that the runtime has just been asked to create.
+    func checkSoftware(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
+        guard let wanted = job(owning: id.task)?.spec.software else { return }
+        count(.softwareRun)
+        if spec.software != wanted {
+            checker.fail("\(machine.name) created \(id) without its software", at: now)
+        }
+        if let built = wanted.architecture, built != software.architecture(of: machine.index) {
+            checker.fail("\(machine.name) created \(id), which is built for \(built)", at: now)
+        }
+        if spec.rootfs == .host,
+            let file = software.missing(wanted.systemFiles, on: machine.index).first
+        {
+            checker.fail("\(machine.name) created \(id) although it lacks \(file)", at: now)
+        }
+    }
+
+    /// Answers the core's question for system files, from the machine as it is now.
+    func checkSystemFiles(_ files: [String], on machine: Machine) {
+        let missing = software.missing(files, on: machine.index)
+        if !missing.isEmpty { count(.systemFileMissed) }
+        queue.insert(
+            .tell(machine.index, life: machine.life, .systemFilesChecked(missing: missing)),
+            at: now + 1_000_000)
+    }
+
+    /// Notes how long a node that first sees a task must leave it to others, by what its disk holds.
+    ///
+    /// Only for tasks that are candidates from that moment on, and stay so until they are claimed.
+    func noteSight(of task: TaskID, on machine: Machine) {
+        let sight = SoftwareWorkload.Sight(task: task, machine: machine.index, life: machine.life)
+        guard software.isOn, software.earliestGrants[sight] == nil, let job = job(of: task),
+            let wanted = job.spec.software, let node = machine.node
+        else { return }
+        software.earliestGrants[sight] = .min
+        let spec = job.spec
+        guard machine.inventoryLife == machine.life, wanted.systemFiles.isEmpty, spec.array == nil,
+            spec.dependencies.isEmpty, spec.notBefore == nil, spec.resources.counts.isEmpty,
+            spec.labels.isEmpty,
+            node.nodes(at: machine.clock.local(at: now)).contains(where: {
+                isRival($0, of: machine)
+            })
+        else { return }
+        let held = machine.blobs.inventory.compactMap { files.library.family(of: $0.digest) }
+        let bytes = wanted.folders.map(\.tree)
+            .filter { files.library.family(of: $0.digest).map(held.contains) == false }
+            .reduce(0.0) { $0 + Double($1.sizeBytes) }
+        guard bytes > 0 else { return }
+        let seconds = min(bytes / World.fetchBytesPerSecond, scenario.policy.dataDelayMax.seconds)
+        // The core rounds down to milliseconds.
+        software.earliestGrants[sight] = now + Int64((seconds - 0.001) * 1e9 / VirtualClock.rateMax)
+    }
+
+    /// The first claim on a task does not go to a node whose delay is not over.
+    func checkDataDelay(ofGrant task: TaskID, to machine: Machine) {
+        let sight = SoftwareWorkload.Sight(task: task, machine: machine.index, life: machine.life)
+        guard let earliest = software.earliestGrants[sight], earliest > .min,
+            let job = job(of: task), job.claimed == nil
+        else { return }
+        count(.dataAwaited)
+        guard now < earliest else { return }
+        checker.fail(
+            "\(machine.name) claimed task \(task) \(Trace.seconds(earliest - now)) s too early for "
+                + "a node without its data", at: now)
+    }
+
+    /// Whether a node takes a member for one that could run any software.
+    private func isRival(_ member: NodeStatus, of machine: Machine) -> Bool {
+        member.id != machine.key.id && member.state == .alive && member.isEligible
+            && machines.contains {
+                $0.key.id == member.id
+                    && software.architecture(of: $0.index) == SoftwareWorkload.architecture
+            }
+    }
+}

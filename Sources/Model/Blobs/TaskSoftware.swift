@@ -1,0 +1,83 @@
+/// Installed folders that travel with a task, such as a Python environment.
+///
+/// Installed programs hold absolute paths, so the task sees each folder where the user has it.
+package struct TaskSoftware: Hashable, Sendable {
+    /// A tree that is mounted read-only.
+    package struct Folder: Hashable, Sendable {
+        /// Its absolute path in the container, which may lead through `links` or below `/work`.
+        package var path: String
+        /// Its content.
+        package var tree: FileTree
+
+        /// Describes a folder.
+        package init(path: String, tree: FileTree) {
+            (self.path, self.tree) = (path, tree)
+        }
+    }
+
+    /// A symbolic link that is made in the container.
+    package struct Link: Hashable, Sendable {
+        /// Its absolute path, outside the folders.
+        package var path: String
+        /// Where it points.
+        package var target: String
+
+        /// Describes a link.
+        package init(path: String, target: String) {
+            (self.path, self.target) = (path, target)
+        }
+    }
+
+    /// The folders; none lies inside another.
+    package var folders: [Folder] = []
+    /// The links by which the user's paths lead to the folders and to `/work`, outer ones first.
+    package var links: [Link] = []
+    /// Directories that go before the container's own `PATH`.
+    package var searchPath: [String] = []
+    /// The machine that the programs were built for, as `uname -m` prints it; `nil` for any.
+    package var architecture: String?
+    /// Absolute paths that the container must have of its own, such as a base interpreter in `/usr`.
+    package var systemFiles: [String] = []
+
+    /// The most entries of each list.
+    package static let countMax = 64
+    /// The longest name of an architecture.
+    package static let architectureSizeBytesMax = 64
+
+    /// Describes no software.
+    package init() {}
+}
+
+extension TaskSoftware: WireCodable {
+    /// Writes all properties.
+    package func encode(into writer: inout ByteWriter) {
+        writer.list(folders) {
+            $0.string($1.path)
+            $1.tree.encode(into: &$0)
+        }
+        writer.list(links) {
+            $0.string($1.path)
+            $0.string($1.target)
+        }
+        writer.list(searchPath) { $0.string($1) }
+        writer.string(architecture ?? "")
+        writer.list(systemFiles) { $0.string($1) }
+    }
+
+    /// Reads all properties, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        func path(_ reader: inout ByteReader) throws(CodecError) -> String {
+            try reader.string(max: TaskFiles.pathSizeBytesMax)
+        }
+        folders = try reader.list(max: Self.countMax) { (reader) throws(CodecError) in
+            Folder(path: try path(&reader), tree: try FileTree(from: &reader))
+        }
+        links = try reader.list(max: Self.countMax) { (reader) throws(CodecError) in
+            Link(path: try path(&reader), target: try path(&reader))
+        }
+        searchPath = try reader.list(max: Self.countMax, path)
+        let machine = try reader.string(max: Self.architectureSizeBytesMax)
+        architecture = machine.isEmpty ? nil : machine
+        systemFiles = try reader.list(max: Self.countMax, path)
+    }
+}

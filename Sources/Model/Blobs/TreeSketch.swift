@@ -1,0 +1,38 @@
+/// A few of a large tree's blobs, by which a node tells how much of it other trees have brought.
+///
+/// Each sample is a blob drawn in proportion to its size. The draw depends on the blob's digest, so
+/// trees that share most of their bytes share most of their samples.
+///
+/// Source: Broder, "On the resemblance and containment of documents" (1997), weighted by size.
+package struct TreeSketch: Hashable, Sendable {
+    /// The tree.
+    package var tree: BlobDigest
+    /// The first four bytes of each drawn blob's digest; at most `sampleCount`.
+    package var samples: [UInt32]
+
+    /// How many blobs are drawn.
+    package static let sampleCount = 8
+    /// The most sketches of one task: its folders, its inputs and its entries.
+    package static let countMax = TaskSoftware.countMax + 2
+    /// A smaller tree has no sketch, and no say in where a task runs.
+    package static let sizeBytesMin: UInt64 = 16 << 20
+
+    /// Describes a tree by its samples.
+    package init(tree: BlobDigest, samples: [UInt32]) {
+        (self.tree, self.samples) = (tree, samples)
+    }
+}
+
+extension FieldFormat<TreeSketch> {
+    static let sketch = Self(
+        write: { sketch, writer in
+            sketch.tree.encode(into: &writer)
+            writer.list(sketch.samples) { $0.varint(UInt64($1)) }
+        },
+        read: { (reader) throws(CodecError) in
+            TreeSketch(
+                tree: try BlobDigest(from: &reader),
+                samples: try reader.list(
+                    max: TreeSketch.sampleCount, FieldFormat<UInt32>.varint32.read))
+        })
+}

@@ -1,0 +1,46 @@
+import Cluster
+import Model
+import SimulationHarness
+import Testing
+
+/// Runs in which tasks bring software, and a small study of tasks with data.
+@Suite struct SoftwareSafetyTests {
+    private static func scenario(_ seed: UInt64) -> Scenario {
+        var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 50)
+        (scenario.faultKinds, scenario.isSwarm) = ([], false)
+        (scenario.softwareChance, scenario.safetyPhase) = (1, .seconds(12))
+        (scenario.isBudgetTight, scenario.isRollingUpgrade) = (false, false)
+        scenario.awaitsCleanup = false
+        return scenario
+    }
+
+    @Test(arguments: [
+        (NodeMutation.ignoresSystemFiles, "although it lacks"), (.ignoresMissingData, "too early"),
+    ])
+    func `a broken rule is noticed within fifty seeds`(mutation: NodeMutation, message: String) {
+        var violation: Violation?
+        for seed in 1...50 as ClosedRange<UInt64> where violation == nil {
+            var scenario = Self.scenario(seed)
+            scenario.mutation = .node(mutation)
+            violation = World.run(scenario).violation
+        }
+        #expect(violation?.message.contains(message) == true)
+    }
+
+    @Test(arguments: [("proportional", "proportional(dataDelay=0s)"), ("centralData", "central")])
+    func `who minds the data fetches far less on a quiet cluster`(aware: String, blind: String)
+        throws
+    {
+        let fetched = try [aware, blind].map { policy in
+            var study = FairnessStudy(seed: 1, nodeCount: 5, taskCount: 30, load: 0.1)
+            try study.set("policy", to: policy)
+            try study.set("data_sets", to: "6")
+            try study.set("mean", to: "2s")
+            let result = World.study(study)
+            #expect(result.violation == nil)
+            return try #require(result.measures[.fetched]) * 30 / Double(1 << 30)
+        }
+        // Each data set can reach three more nodes.
+        #expect(fetched[0] <= 1 && (6...18).contains(fetched[1].rounded()))
+    }
+}
