@@ -6,6 +6,7 @@
 #include <linux/dqblk_xfs.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
+#include <linux/mount.h>
 #include <linux/openat2.h>
 #include <linux/quota.h>
 #include <malloc.h>
@@ -346,6 +347,28 @@ int magpie_make_node(int directory, const char *name, uint32_t mode, uint32_t ma
 
 int magpie_set_attribute(int descriptor, const char *name, const void *value, size_t size) {
     return fsetxattr(descriptor, name, value, size, 0);
+}
+
+int magpie_has_attribute(int descriptor, const char *name) {
+    return fgetxattr(descriptor, name, NULL, 0) >= 0;
+}
+
+int magpie_mount_overlay(const char *options) {
+    int context = (int)syscall(SYS_fsopen, "overlay", FSOPEN_CLOEXEC), mount = -1;
+    if (context < 0) return -1;
+    char *copy = strdup(options), *rest = copy;
+    long status = copy == NULL ? -1 : 0;
+    for (char *value; status == 0 && (value = strsep(&rest, ",")) != NULL;) {
+        char *name = strsep(&value, "=");
+        status = syscall(SYS_fsconfig, context, value ? FSCONFIG_SET_STRING : FSCONFIG_SET_FLAG, name, value, 0);
+    }
+    if (status == 0 && syscall(SYS_fsconfig, context, FSCONFIG_CMD_CREATE, NULL, NULL, 0) == 0)
+        mount = (int)syscall(SYS_fsmount, context, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV);
+    int error = errno;
+    free(copy);
+    close(context);
+    errno = error;
+    return mount;
 }
 
 int magpie_set_status(int descriptor, int64_t user, int64_t group, uint32_t mode,

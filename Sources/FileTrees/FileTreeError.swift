@@ -35,7 +35,8 @@ package struct FileTreeError: Error, Hashable, Sendable, CustomStringConvertible
         self.description = description
     }
 
-    static let canceled = FileTreeError(.canceled, "the transfer was canceled")
+    /// The caller has asked to stop.
+    package static let canceled = FileTreeError(.canceled, "the transfer was canceled")
 
     /// The failure of the last system call; `path` is evaluated after `errno` is read.
     static func system(_ action: String, _ path: @autoclosure () -> String) -> FileTreeError {

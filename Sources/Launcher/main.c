@@ -2,7 +2,8 @@
 //
 //     magpie-launch [--nice] [--join PROCESS INODE] [--mappers NEWUIDMAP NEWGIDMAP]
 //                   [--own-users UIDS GIDS] [--hide DIR] [--pin SOURCE TARGET]… [--users DIR]
-//                   [--user-attributes] [--overlay LOWER UPPER WORK TARGET] [--nodes DIR]
+//                   [--user-attributes] [--overlay LOWER UPPER WORK TARGET] [--inputs LOWERS UPPER WORK TARGET]
+//                   [--stack LOWERS TARGET]… [--own-stack LOWERS TARGET]… [--nodes DIR]
 //                   [--node PATH 'MODE MAJOR MINOR UID GID']… -- PROGRAM ARGS…
 //     magpie-launch [--nice] --here PROGRAM ARGS…
 //
@@ -18,6 +19,8 @@
 // overlay's files appear: on the disk they have the numbers that are seen there. --user-attributes has
 // the overlay keep its marks where a user namespace may set them. --here starts a program where the caller
 // is. But for a whole daemon, the kernel takes what is started for memory like any other program.
+// --inputs mounts an overlay for /work, after --overlay and in the same layer. --stack mounts folders
+// read-only, the first on top, and --own-stack does so for the users that --users names.
 // --nodes makes DIR a tmpfs that allows devices, and --node creates one, for the users that --users names.
 #define _GNU_SOURCE
 #include <errno.h>
@@ -115,23 +118,29 @@ static int find_users(const char *process, struct users *users) {
     return is_read ? 0 : fail("read", path);
 }
 
-// Upper and work directory lie side by side: overlays want them in one mount.
-static int overlay(struct users known, bool has_user_attributes, char **paths) {
-    const char *lower = paths[0], *upper = paths[1], *work = paths[2], *target = paths[3];
-    int users = known.namespace;
-    if (users >= 0) {
-        char layer[4096];
-        if (parent(upper, layer, sizeof layer) != 0) return fail("find the directory of", upper);
-        int status = show_as(users, layer, layer);
-        if (status == 0) status = show_as(users, lower, target);
-        if (status != 0) return status;
-        lower = target;
-        if (!act_as(known.root)) return fail("switch to the namespace's root user for", target);
+// Gives each of some folders, separated by colons, the ID mapping of a namespace, in its own place.
+static int show_each_as(int users, const char *folders) {
+    char *copy = strdup(folders), *rest = copy;
+    int status = copy == NULL ? fail("read", folders) : 0;
+    for (char *folder; status == 0 && (folder = strsep(&rest, ":")) != NULL;) {
+        // Two trees may share a layer, and no mount can be mapped twice.
+        struct statx known = {0};
+        statx(AT_FDCWD, folder, 0, 0, &known);
+        if ((known.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0) status = show_as(users, folder, folder);
     }
+    free(copy);
+    return status;
+}
+
+// Mounts a writable overlay. Upper and work directory lie in one mount, as overlays want it.
+static int overlay(struct users known, const char *lower, char **paths, const char *more_options) {
+    const char *upper = paths[0], *work = paths[1], *target = paths[2];
+    if (known.namespace >= 0 && !act_as(known.root))
+        return fail("switch to the namespace's root user for", target);
     char options[16384];
     // The layer goes with its task. Unless it is volatile, unmounting it syncs the whole file system below.
     int length = snprintf(options, sizeof options, "lowerdir=%s,upperdir=%s,workdir=%s%s,volatile", lower,
-                          upper, work, has_user_attributes ? ",userxattr" : "");
+                          upper, work, more_options);
     if (length < 0 || (size_t)length >= sizeof options) {
         errno = ENAMETOOLONG;
         return fail("mount an overlay at", target);
@@ -143,7 +152,40 @@ static int overlay(struct users known, bool has_user_attributes, char **paths) {
         status = mount("overlay", target, "overlay", 0, options);
     }
     if (status != 0) return fail("mount an overlay at", target);
-    if (users >= 0 && !act_as(0)) return fail("switch back to root after mounting", target);
+    if (known.namespace >= 0 && !act_as(0)) return fail("switch back to root after mounting", target);
+    return 0;
+}
+
+static int mount_root(struct users known, bool has_user_attributes, char **paths) {
+    const char *lower = paths[0], *upper = paths[1], *target = paths[3];
+    if (known.namespace >= 0) {
+        char layer[4096];
+        if (parent(upper, layer, sizeof layer) != 0) return fail("find the directory of", upper);
+        int status = show_as(known.namespace, layer, layer);
+        if (status == 0) status = show_as(known.namespace, lower, target);
+        if (status != 0) return status;
+        lower = target;
+    }
+    return overlay(known, lower, paths + 1, has_user_attributes ? ",userxattr" : "");
+}
+
+static int mount_inputs(struct users known, char **paths) {
+    if (mkdir(paths[3], 0700) != 0) return fail("create", paths[3]);
+    int status = known.namespace < 0 ? 0 : show_each_as(known.namespace, paths[0]);
+    // The daemon's `Overlay` reads the layers with the same options.
+    return status != 0 ? status : overlay(known, paths[0], paths + 1, ",redirect_dir=on,metacopy=on,index=off");
+}
+
+// Shows folders at `target`, with the ID mapping of the namespace `users` unless that is negative.
+static int stack(int users, const char *folders, const char *target) {
+    int status = users < 0 ? 0 : show_each_as(users, folders);
+    if (status != 0) return status;
+    if (strchr(folders, ':') == NULL) return pin(folders, target);
+    char *options;
+    if (asprintf(&options, "lowerdir=%s", folders) < 0 || mkdir(target, 0700) != 0 ||
+        mount("overlay", target, "overlay", MS_RDONLY, options) != 0)
+        return fail("mount an overlay of", folders);
+    free(options);
     return 0;
 }
 
@@ -208,8 +250,17 @@ static int prepare(int argc, char **argv, int *index) {
             has_user_attributes = true;
             *index += 1;
         } else if (strcmp(words[0], "--overlay") == 0 && left >= 4) {
-            status = overlay(users, has_user_attributes, words + 1);
+            status = mount_root(users, has_user_attributes, words + 1);
             *index += 5;
+        } else if (strcmp(words[0], "--inputs") == 0 && left >= 4) {
+            status = mount_inputs(users, words + 1);
+            *index += 5;
+        } else if (strcmp(words[0], "--stack") == 0 && left >= 2) {
+            status = stack(-1, words[1], words[2]);
+            *index += 3;
+        } else if (strcmp(words[0], "--own-stack") == 0 && left >= 2) {
+            status = stack(users.namespace, words[1], words[2]);
+            *index += 3;
         } else {
             fprintf(stderr, "magpie-launch: unknown option %s\n", words[0]);
             return 125;

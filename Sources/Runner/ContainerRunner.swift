@@ -32,6 +32,7 @@ package final class ContainerRunner: @unchecked Sendable {
     private let resources: ContainerResources
     private let meter = UsageMeter()
     private let work: ContainerWork
+    private let unpacked: UnpackedTrees
     private let logs: ContainerLogs
     private let rotator: LogRotator
     private let sessions: ExecSessions
@@ -63,7 +64,11 @@ package final class ContainerRunner: @unchecked Sendable {
         hostRoot = try HostRootfs(directory: "\(data)/host-rootfs")
         let quota = DiskQuota(directory: "\(data)/layers", isRoot: isRoot)
         let (blobs, storing) = (self.images.blobs, LargeJobLimit())
-        work = try ContainerWork(bundles: bundles, quota: quota, blobs: blobs, storing: storing)
+        unpacked = UnpackedTrees(
+            dataDirectory: data, budgetBytes: configuration.unpackedSizeBytesMax)
+        blobs.space.takeSpace(from: unpacked)
+        work = try ContainerWork(
+            bundles: bundles, quota: quota, blobs: blobs, trees: unpacked, storing: storing)
         watcher = try ContainerWatcher(exits: "\(run)/exits")
         let life: @Sendable (ContainerID) -> ContainerLife = table.life
         let packer = LogPacker(blobs: blobs, limit: storing)
@@ -72,7 +77,7 @@ package final class ContainerRunner: @unchecked Sendable {
         sessions = ExecSessions(runtime: runtime) { life($0).isRunning }
         devices = DeviceClaims(runtime: runtime) { life($0).isOver }
         let tasks = TaskPool(configuration, cgroups: processes.cgroups)
-        let watch = ResourceWatch(configuration, processes, tasks)
+        let watch = ResourceWatch(configuration, processes, tasks, unpacked)
         resources = ContainerResources(runtime: runtime, tasks: tasks, quota: quota, watch: watch)
         janitor = ContainerJanitor(runtime: runtime, quota: quota, work: work)
         maker = ContainerMaker(
@@ -122,6 +127,9 @@ package final class ContainerRunner: @unchecked Sendable {
 
     /// Whether memory, processors and processes of tasks can be limited here.
     package var limitsResources: Bool { runtime.processes.cgroups.isUsable }
+
+    /// How the cache of unpacked trees is doing.
+    package var unpackedUsage: UnpackedUsage { unpacked.usage }
 
     /// The countable resources of this node, and their devices.
     package var inventory: DeviceInventory { devices.inventory }
@@ -215,6 +223,7 @@ package final class ContainerRunner: @unchecked Sendable {
     func expire(at now: WallTime) {
         for id in logs.expire(at: now) { handle(.logDeleted, id) }
         work.expireKept()
+        unpacked.tidy()
     }
 
     // MARK: Requests about containers

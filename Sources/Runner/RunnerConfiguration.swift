@@ -42,6 +42,9 @@ package struct RunnerConfiguration: Sendable {
     /// How large a log may grow while somebody has yet to read it, in bytes.
     var logUnreadSizeBytesMax: UInt64 = 1 << 30
 
+    /// How much unpacked trees may take while no task uses them; `nil` for a quarter of the disk.
+    package var unpackedSizeBytesMax: UInt64?
+
     /// Whose node it is, when it is not root's.
     package var rootlessUser = RootlessUser.current
 

@@ -215,8 +215,10 @@ import Testing
             ln -s ../input out/in; ln -s ../best/m out/last
             """)
         let (folder, store) = (trip.scratch["node/work"], TestStore())
-        let selection = try LinkTargets(in: folder, baseline: trip.scratch["baseline"])
-            .adding(to: .matching(try DownloadGlobs([pattern])))
+        let selection = try LinkTargets(
+            in: folder, changes: .changed(baseline: trip.scratch["baseline"])
+        )
+        .adding(to: .matching(try DownloadGlobs([pattern])))
         #expect(try store.paths(store.pack(folder) { $0.selection = selection }) == expected)
     }
 }

@@ -12,9 +12,13 @@ extension RunnerBench {
 
     /// Stores what a shell script makes in an empty folder.
     func upload(_ script: String) throws -> FileTree {
-        let source = "\(folder)/upload"
+        defer { Files.remove("\(folder)/upload") }
+        return try upload(script, in: "\(folder)/upload")
+    }
+
+    /// Stores a folder, which stays, after a shell script has changed it.
+    func upload(_ script: String, in source: String) throws -> FileTree {
         try Files.makeDirectory(source)
-        defer { Files.remove(source) }
         let result = try Spawner.run("/bin/sh", ["-ec", "cd '\(source)'; umask 022\n\(script)"])
         guard result.code == 0 else { throw Timeout(description: result.output) }
         let writer = blobs.writer(for: .outputs)

@@ -94,6 +94,13 @@ int magpie_make_node(int directory, const char *name, uint32_t mode, uint32_t ma
 /// Sets an extended attribute; 0, or -1 and errno.
 int magpie_set_attribute(int descriptor, const char *name, const void *value, size_t size);
 
+/// Whether an open file has an extended attribute.
+int magpie_has_attribute(int descriptor, const char *name);
+
+/// Mounts an overlay that is attached nowhere and ends with the returned descriptor; -1 and errno on
+/// failure. The options are those of `mount -o`.
+int magpie_mount_overlay(const char *options);
+
 /// Sets owner (if `user` is not negative), mode and time of change of an open file; 0, or -1 and
 /// errno. The owner first: changing it takes the set-user-ID bit away.
 int magpie_set_status(int descriptor, int64_t user, int64_t group, uint32_t mode, int64_t seconds);

@@ -73,6 +73,14 @@ package struct TreeManifest: Sendable {
     package func forEachEntry(
         from source: some BlobSource, _ body: (TreeEntry) throws -> Void
     ) throws {
+        try forEachEntry(from: source, extent: { _ in }, entry: body)
+    }
+
+    /// The same, with each file's extents before the file.
+    func forEachEntry(
+        from source: some BlobSource, extent visit: (Extent) -> Void,
+        entry body: (TreeEntry) throws -> Void
+    ) throws {
         var reader = TreeReader(self, source: source)
         var current: TreeEntry?
         source.expect(pages)
@@ -83,6 +91,7 @@ package struct TreeManifest: Sendable {
                     try current.map(body)
                     current = entry
                 case .extent(let extent):
+                    visit(extent)
                     current?.sizeBytes += UInt64(extent.length)
                 }
             }

@@ -2,16 +2,10 @@ import Glibc
 
 /// The user's Git, for questions that only read.
 struct GitProgram: Sendable {
-    /// Why Git gave no answer, in its own words if it had any.
-    struct Failure: Error {
-        let cause: String
-    }
+    typealias Failure = LocalProgram.Failure
 
     private let path: String
     private var environment: [String: String]
-
-    /// The longest answer: some 130 bytes for each entry of the largest tree.
-    private static let outputSizeBytesMax = 256 << 20
 
     /// The variables that describe one repository, and that Git itself drops for a submodule.
     private static let repositoryVariables = [
@@ -47,61 +41,9 @@ struct GitProgram: Sendable {
         let words =
             [FileName(path), FileName("-C"), FileName(folder)]
             + (["-c", "core.fsmonitor="] + command).map { FileName($0) }
-        var (output, errors): ([Int32], [Int32]) = ([-1, -1], [-1, -1])
-        let type = Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue)
-        let isOpen =
-            socketpair(AF_UNIX, type, 0, &output) == 0 && socketpair(AF_UNIX, type, 0, &errors) == 0
-        var process: pid_t = 0
-        let problem = isOpen ? spawn(words, output: output[1], errors: errors[1], &process) : errno
-        for end in [output[1], errors[1]] { close(end) }
-        let texts = problem == 0 ? Self.read([output[0], errors[0]]) : nil
-        for end in [output[0], errors[0]] { close(end) }
-        guard problem == 0 else { throw Failure(cause: String(cString: strerror(problem))) }
-        var status: Int32 = 0
-        while waitpid(process, &status, 0) < 0, errno == EINTR {}
-        guard let texts else {
-            throw Failure(cause: "its answer exceeds \(Self.outputSizeBytesMax >> 20) MiB")
-        }
-        if status & 0x7F == 0, codes.contains(status >> 8) { return texts[0] }
-        let lines = texts[1].split(separator: .newline)
-        let line = lines.first { $0.starts(with: "fatal:".utf8) } ?? lines.last
+        let git = try LocalProgram(running: words, environment: environment)
+        if let code = git.code, codes.contains(code) { return git.output }
         throw Failure(
-            cause: line.map { String(decoding: $0.prefix(1_000), as: UTF8.self) } ?? "no message")
-    }
-
-    private func spawn(
-        _ words: [FileName], output: Int32, errors: Int32, _ process: inout pid_t
-    ) -> Int32 {
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        let arguments = words.map { strdup($0.text) }
-        let variables = environment.map { strdup("\($0.key)=\($0.value)") }
-        defer {
-            posix_spawn_file_actions_destroy(&actions)
-            for text in arguments + variables { free(text) }
-        }
-        posix_spawn_file_actions_adddup2(&actions, output, 1)
-        posix_spawn_file_actions_adddup2(&actions, errors, 2)
-        posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
-        return posix_spawn(&process, path, &actions, nil, arguments + [nil], variables + [nil])
-    }
-
-    /// Reads all descriptors to their ends; `nil` if one gives too much.
-    private static func read(_ descriptors: [Int32]) -> [[UInt8]]? {
-        var waits = descriptors.map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }
-        var texts = descriptors.map { _ in [UInt8]() }
-        var block = [UInt8](repeating: 0, count: 64 << 10)
-        while waits.contains(where: { $0.fd >= 0 }) {
-            guard poll(&waits, nfds_t(descriptors.count), -1) > 0 else { continue }
-            for index in waits.indices where waits[index].revents != 0 {
-                let count = block.withUnsafeMutableBytes {
-                    Glibc.read(descriptors[index], $0.baseAddress, $0.count)
-                }
-                if count == 0 || (count < 0 && errno != EINTR) { waits[index].fd = -1 }
-                texts[index] += block[..<max(count, 0)]
-                guard texts[index].count <= outputSizeBytesMax else { return nil }
-            }
-        }
-        return texts
+            cause: git.errors.first { $0.hasPrefix("fatal:") } ?? git.errors.last ?? "no message")
     }
 }

@@ -113,7 +113,7 @@ package struct RepositoryUpload {
     ) throws {
         places.append(Place(local: local, destination: destination, omitted: names))
         var source = PackSource(path: try Self.text(local), destination: destination)
-        source.omittedNames = names
+        source.omittedPaths = names.map { destination.appending($0[...]) }
         source.outranksOthers = true
         sources.append(source)
     }
@@ -153,10 +153,8 @@ package struct RepositoryUpload {
     private mutating func rewrite(
         _ local: [UInt8], at destination: TreePath, as content: [UInt8]
     ) throws {
-        var source = PackSource(path: try Self.text(local), destination: destination)
-        source.content = content
-        source.outranksOthers = true
-        sources.append(source)
+        sources.append(
+            PackSource(path: try Self.text(local), destination: destination, content: content))
     }
 
     /// Settings without `core.worktree`; Git then takes the folder in which it found `.git`.

@@ -12,7 +12,7 @@ package enum LocalOnlyFolder: Hashable, Sendable {
     case cache
 
     static let gitName = Array(".git".utf8)
-    private static let bytecodeName = Array("__pycache__".utf8)
+    static let bytecodeName = Array("__pycache__".utf8)
 
     /// The files that give each kind away; uv's environments have a cache's too.
     private static let markers: [(path: String, kind: LocalOnlyFolder)] = [

@@ -4,21 +4,21 @@
 /// not bring one of the task's inputs, which may be a whole data set.
 package struct LinkTargets {
     private let folder: String
-    private let baseline: String
+    private let changes: PackSelection
 
     /// How often the links inside targets are followed in turn; each time takes a walk.
     private static let roundsMax = 8
 
-    /// Names a task's folder, and the baseline of its inputs.
-    package init(in folder: String, baseline: String) {
-        (self.folder, self.baseline) = (folder, baseline)
+    /// Names a task's folder, and the selection that tells changed files from its inputs.
+    package init(in folder: String, changes: PackSelection) {
+        (self.folder, self.changes) = (folder, changes)
     }
 
     /// The selection with the targets of its links; one of changed files stays as it is.
     package func adding(to selection: PackSelection) throws -> PackSelection {
         var globs: DownloadGlobs
         switch selection {
-        case .all, .changed: return selection
+        case .all, .changed, .overlaid: return selection
         case .matching(let patterns): globs = patterns
         case .below(let path):
             guard !path.isRoot else { return selection }
@@ -55,18 +55,34 @@ package struct LinkTargets {
             guard item.status.kind == .link, let route = resolver.resolve(item.path) else { return }
             found.append((route, !globs.matches(item.path.parent, isFolder: true)))
         }
-        let inputs = StampReader(path: baseline)
+        let isInput = inputTest()
         var latestInput: TreePath?
         return found.sorted { $0.route.end < $1.route.end }.compactMap { route, isAskedFor in
-            if inputs.stamp(of: route.end) != nil { latestInput = route.end }
+            if isInput(route.end) { latestInput = route.end }
             return isAskedFor || route.end != latestInput ? route : nil
         }
     }
 
-    /// Reads a link without following any on the way, whatever a running task renames.
+    /// Tells whether the inputs have a path; paths must be asked for in order.
+    private func inputTest() -> (TreePath) -> Bool {
+        switch changes {
+        case .changed(let baseline):
+            let stamps = StampReader(path: baseline)
+            return { stamps.stamp(of: $0) != nil }
+        case .overlaid(let inputs, _):
+            return { Self.parent(of: $0, in: inputs)?.status(of: FileName($0.name)) != nil }
+        case .all, .matching, .below:
+            return { _ in false }
+        }
+    }
+
     private func target(of path: TreePath) -> [UInt8]? {
+        Self.parent(of: path, in: folder)?.linkTarget(of: FileName(path.name))
+    }
+
+    /// Follows no link on the way, whatever a running task renames.
+    private static func parent(of path: TreePath, in folder: String) -> OpenFile? {
         let top = OpenFile.workingDirectory.enterFolder(FileName(folder))
-        return path.parent.names.reduce(top) { $0?.enterFolder(FileName($1)) }?
-            .linkTarget(of: FileName(path.name))
+        return path.parent.names.reduce(top) { $0?.enterFolder(FileName($1)) }
     }
 }

@@ -11,9 +11,11 @@ final class MergedWalk {
     private var previous: WalkItem?
 
     /// Checks that every source exists.
-    init(_ sources: [PackSource], isUntrusted: Bool) throws(FileTreeError) {
+    init(_ sources: [PackSource], isUntrusted: Bool, changes: OverlayChanges? = nil)
+        throws(FileTreeError)
+    {
         for source in sources.sorted(by: { $0.destination < $1.destination }) {
-            waiting.append(try SourceWalker(source, isUntrusted: isUntrusted))
+            waiting.append(try SourceWalker(source, isUntrusted: isUntrusted, changes: changes))
         }
         waiting.reverse()
     }

@@ -10,8 +10,10 @@ package struct PackSource: Hashable, Sendable {
     package var usesIgnoreRules: Bool
     /// Lets those rules ask Git and warn; without it they know only the ignore files of the folders.
     package var ignoreContext: IgnoreContext?
-    /// Names directly in the folder that are left out.
-    var omittedNames: [[UInt8]] = []
+    /// The paths in the tree at which its entries are left out.
+    package var omittedPaths: [TreePath] = []
+    /// Whether every `__pycache__` below it is left out.
+    package var omitsBytecode = false
     /// Whether it replaces what the walk of another source finds at its destination.
     var outranksOthers = false
     /// What is sent as a file instead of the local entry.
@@ -23,6 +25,12 @@ package struct PackSource: Hashable, Sendable {
         self.destination = destination
         self.usesIgnoreRules = usesIgnoreRules
     }
+
+    /// Describes other content for a local file, also where another source brings that file.
+    package init(path: String, destination: TreePath, content: [UInt8]) {
+        self.init(path: path, destination: destination)
+        (self.content, outranksOthers) = (content, true)
+    }
 }
 
 /// Which entries are packed; the folders above them are always kept.
@@ -31,6 +39,8 @@ package enum PackSelection: Sendable {
     case all
     /// What is new or changed since the unpacker wrote this baseline; everything if it is missing.
     case changed(baseline: String)
+    /// The same in an overlay of `upper` over `inputs`, which the source shows merged.
+    case overlaid(inputs: String, upper: String)
     /// What the patterns match.
     case matching(DownloadGlobs)
     /// This path and all below it.
@@ -67,6 +77,8 @@ package struct PackOptions {
     package var cache: UploadCache?
     /// Those of the cache's blobs that the receiver has.
     package var presentBlobs: Set<BlobDigest> = []
+    /// The modification time that every folder gets instead of its own, since 1970.
+    package var folderNanoseconds: Int64?
     /// Whether the result lists `looseLinks`.
     package var auditsLinks = false
     /// Called for each entry, and about once per MiB.

@@ -7,13 +7,17 @@ final class SelectedWalk {
     private let walk: MergedWalk
     private let options: PackOptions
     private var baseline: StampReader?
+    private var changes: OverlayChanges?
     /// Folders that are yielded only once something below them is.
     private var undecided: [WalkItem] = []
 
     private static let skippedCountMax = 20
 
     init(_ sources: [PackSource], options: PackOptions) throws(FileTreeError) {
-        walk = try MergedWalk(sources, isUntrusted: options.isUntrusted)
+        if case .overlaid(let inputs, let upper) = options.selection {
+            changes = try OverlayChanges(inputs: inputs, upper: upper)
+        }
+        walk = try MergedWalk(sources, isUntrusted: options.isUntrusted, changes: changes)
         self.options = options
         if case .changed(let path) = options.selection { baseline = StampReader(path: path) }
     }
@@ -56,6 +60,8 @@ final class SelectedWalk {
         case .below(let path):
             if path.contains(item.path) { return .include }
             return item.path.contains(path) ? .descend : .skip
+        case .overlaid:
+            return changes?.decision(on: item) ?? .include
         case .changed:
             guard let before = baseline?.stamp(of: item.path)?.status else { return .include }
             // A folder's times change with its content, which is judged entry by entry.

@@ -52,8 +52,10 @@ final class SourceWalker {
     /// The next entry, while the searched folders above it are yielded.
     private var found: WalkItem?
     private let isUntrusted: Bool
+    private let changes: OverlayChanges?
 
-    init(_ source: PackSource, isUntrusted: Bool) throws(FileTreeError) {
+    init(_ source: PackSource, isUntrusted: Bool, changes: OverlayChanges?) throws(FileTreeError) {
+        self.changes = changes
         self.isUntrusted = isUntrusted
         let (folder, name) = (OpenFile.workingDirectory, FileName(source.path))
         guard let raw = folder.rawStatus(of: name, follows: !isUntrusted) else {
@@ -102,7 +104,7 @@ final class SourceWalker {
     private func enter(_ item: WalkItem, isYielded: Bool) throws(FileTreeError) {
         let room = Int(TreeLimits.entryCountMax) - levels.reduce(0) { $0 + $1.listing.count }
         guard let folder = item.folder.openFolder(item.name, follows: item.follows),
-            let listing = FolderListing(folder, countMax: room)
+            let listing = FolderListing(changes?.listing(of: item.path) ?? folder, countMax: room)
         else {
             guard !isYielded, errno == EACCES else { return try item.tolerateChange(isUntrusted) }
             item.source.ignoreContext?.warn(
@@ -126,9 +128,10 @@ final class SourceWalker {
     private func visit(_ name: ArraySlice<UInt8>) throws(FileTreeError) {
         let last = levels.count - 1
         var item = levels[last].item
-        if last == 0, item.source.omittedNames.contains(Array(name)) { return }
+        if item.source.omitsBytecode, name.elementsEqual(LocalOnlyFolder.bytecodeName) { return }
         if !isUntrusted, DownloadNames.isOurs(name, in: item) { return }
         item.path = item.path.appending(name)
+        if item.source.omittedPaths.contains(item.path) { return }
         item.folder = levels[last].folder
         item.name = FileName(name)
         item.follows = false

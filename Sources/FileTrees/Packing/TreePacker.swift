@@ -45,6 +45,7 @@ private final class EntryPacker {
     private let presentBlobs: Set<BlobDigest>
     private var latestPresent: BlobDigest?
     private let isUntrusted: Bool
+    private let folderNanoseconds: Int64?
     private var meter: ProgressMeter
 
     private static let vanishedCountMax = 20
@@ -57,6 +58,7 @@ private final class EntryPacker {
             options.presentBlobs.isEmpty ? nil : options.cache.map { StampReader(path: $0.path) }
         presentBlobs = options.presentBlobs
         isUntrusted = options.isUntrusted
+        folderNanoseconds = options.folderNanoseconds
         meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
     }
 
@@ -67,6 +69,7 @@ private final class EntryPacker {
             modifiedNanoseconds: item.status.modifiedNanoseconds)
         switch kind {
         case .folder:
+            entry.modifiedNanoseconds = folderNanoseconds ?? entry.modifiedNanoseconds
             try builder.add(entry)
         case .link:
             guard let target = item.folder.linkTarget(of: item.name) else {

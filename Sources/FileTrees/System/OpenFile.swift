@@ -117,6 +117,16 @@ final class OpenFile {
         return bytes
     }
 
+    /// Compares the rest of two files, of about this size.
+    func hasSameContent(as other: OpenFile, sizeBytes: UInt64) -> Bool {
+        let count = Int(min(sizeBytes + 1, 256 << 10))
+        while let ours = read(count: count), let theirs = other.read(count: count) {
+            guard ours.count == theirs.count, memcmp(ours, theirs, ours.count) == 0 else { break }
+            if ours.count < count { return true }
+        }
+        return false
+    }
+
     func write(_ bytes: ArraySlice<UInt8>) -> Bool {
         bytes.withUnsafeBytes { buffer in
             var written = 0

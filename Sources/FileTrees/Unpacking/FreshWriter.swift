@@ -1,14 +1,19 @@
+import CShims
+import Glibc
+
 /// Writes a tree into a folder that nobody else uses yet, and records a baseline.
 final class FreshWriter {
     private let folders: FolderStack
     private let owner: FileOwner?
     private let baseline: StampWriter?
+    private var whiteouts: ArraySlice<TreePath>
     private var current: NewEntry?
     private var latestChangeNanoseconds: Int64 = 0
 
     init(folder: String, options: UnpackOptions) throws(FileTreeError) {
         folders = FolderStack(try .destination(folder))
         owner = options.owner
+        whiteouts = (options.delta?.removed ?? [])[...]
         baseline = options.baselinePath.map(StampWriter.init)
     }
 
@@ -21,6 +26,7 @@ final class FreshWriter {
 
     func finish() throws(FileTreeError) {
         try completeCurrent()
+        try writeWhiteouts(before: nil)
         try folders.closeAll()
         guard let baseline else { return }
         try baseline.commit()
@@ -30,6 +36,7 @@ final class FreshWriter {
 
     private func begin(_ entry: TreeEntry) throws(FileTreeError) {
         try completeCurrent()
+        try writeWhiteouts(before: entry.path)
         let parent = try folders.parent(of: entry.path)
         let name = entry.path.name
         guard entry.kind == .folder else {
@@ -44,6 +51,15 @@ final class FreshWriter {
             kind: .folder, mode: entry.mode, sizeBytes: 0, modifiedNanoseconds: 0,
             changedNanoseconds: 0, inode: 0)
         baseline?.append(Stamp(path: entry.path, status: status))
+    }
+
+    private func writeWhiteouts(before end: TreePath?) throws(FileTreeError) {
+        while let path = whiteouts.first, end.map({ path < $0 }) ?? true {
+            whiteouts.removeFirst()
+            let parent = try folders.parent(of: path)
+            guard magpie_make_node(parent.descriptor, FileName(path.name).text, S_IFCHR, 0, 0) == 0
+            else { throw .system("create", parent.localPath(of: path.name)) }
+        }
     }
 
     private func completeCurrent() throws(FileTreeError) {

@@ -45,12 +45,7 @@ final class NewEntry {
         guard status.sizeBytes == sizeBytes, let existing = folder.file.openFile(other),
             lseek(file.descriptor, 0, SEEK_SET) == 0
         else { return false }
-        let count = Int(min(sizeBytes + 1, 256 << 10))
-        while let ours = file.read(count: count), let theirs = existing.read(count: count) {
-            guard ours.count == theirs.count, memcmp(ours, theirs, ours.count) == 0 else { break }
-            if ours.count < count { return true }
-        }
-        return false
+        return file.hasSameContent(as: existing, sizeBytes: sizeBytes)
     }
 
     /// Sets owner, mode and time, and closes a file.

@@ -15,8 +15,9 @@ package enum TreeUnpacker {
         var reader = TreeReader(try TreeManifest(root: root, from: source), source: source)
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
         let writer = try FreshWriter(folder: folder, options: options)
+        var isWritten = options.delta?.isWritten.makeIterator()
         try reader.read { _ in
-            true
+            isWritten?.next() ?? true
         } body: { piece in
             try meter.add(piece)
             try writer.write(piece)

@@ -15,6 +15,8 @@ final class BlobSpace: @unchecked Sendable {
     private let lock = NSLock()
     /// When the latest run of uploads without a long pause began and ended; guarded by `lock`.
     private var uploads: (first: Int64, last: Int64) = (0, 0)
+    /// Gives way before a blob is refused; guarded by `lock`.
+    private weak var unpacked: UnpackedTrees?
 
     /// `directory` is on the store's file system, and exists; a `nil` budget is a quarter of that.
     init(
@@ -59,8 +61,17 @@ final class BlobSpace: @unchecked Sendable {
                 + "task files; send fewer files, or raise the daemon's --files-max")
     }
 
-    /// Why the disk cannot take this much more without going below its reserve, if so.
+    /// Has unpacked trees removed when the disk is too full for a blob.
+    func takeSpace(from trees: UnpackedTrees) { lock.withLock { unpacked = trees } }
+
+    /// Why the disk cannot take this much more without going below its reserve, if so; may block.
     func diskShortage(for diskBytes: UInt64) -> BlobError? {
+        guard presentShortage(for: diskBytes) != nil else { return nil }
+        lock.withLock { unpacked }?.evict { presentShortage(for: diskBytes) != nil }
+        return presentShortage(for: diskBytes)
+    }
+
+    private func presentShortage(for diskBytes: UInt64) -> BlobError? {
         guard let disk = DiskSpace(of: directory),
             disk.sizeBytes < limits.reserveBytes + diskBytes
                 || (disk.fileCount ?? .max) < 2 * DiskSpace.fileCountMin
@@ -107,7 +118,8 @@ final class BlobSpace: @unchecked Sendable {
                 + "raise the daemon's --files-max")
     }
 
-    private static func usualBudgetBytes(in directory: String) -> UInt64 {
+    /// A quarter of the file system.
+    static func usualBudgetBytes(in directory: String) -> UInt64 {
         var status = statvfs()
         // Some file systems state no size; only the disk's reserve applies there.
         guard statvfs(directory, &status) == 0, status.f_blocks > 0 else { return .max / 4 }

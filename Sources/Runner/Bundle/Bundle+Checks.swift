@@ -41,6 +41,16 @@ extension BundleWriter {
         return try checkDevices(plan) + (hidden.isEmpty ? [] : [work])
     }
 
+    /// Checks that the container has what the task's software needs of it.
+    func checkSystemFiles(_ plan: ContainerPlan) throws(ContainerFailure) {
+        let needed = plan.spec.software?.systemFiles ?? []
+        guard let missing = needed.first(where: { plan.tree.entry($0) == nil }) else { return }
+        throw ContainerFailure(
+            code: 125,
+            message: "the task's environment needs \(missing), which the container lacks; use an "
+                + "image that has it, or an environment with a Python of its own (uv, conda)")
+    }
+
     /// Checks that the task's user can execute its program.
     func checkProgram(_ plan: ContainerPlan) throws(ContainerFailure) {
         guard !plan.hasEntryAsProgram else { return }

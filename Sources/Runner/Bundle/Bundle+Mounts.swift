@@ -9,6 +9,10 @@ extension BundleWriter {
         mounts += plan.hostBinds.map {
             mount($0, "bind", $0, readOnlyBind($0) + ["nosuid", "nodev"])
         }
+        let stacks = plan.stacks(paths).map {
+            mount(Files.path($0.stack.target), "bind", $0.pin, ["bind", "ro", "nosuid", "nodev"])
+        }
+        mounts += stacks.prefix(plan.software.extended.count)
         mounts += deviceMounts(plan, paths)
         if plan.work != nil {
             let options = ["rbind", "rw", "nosuid", "nodev"]
@@ -27,6 +31,7 @@ extension BundleWriter {
                 mount(
                     volume.target, "bind", paths.volume(index), options + ["nosuid", "nodev"]))
         }
+        mounts += stacks.dropFirst(plan.software.extended.count)
         for (index, file) in plan.ownFiles.enumerated() {
             let options = ["bind", "ro", "nosuid", "nodev"]
             mounts.append(mount(file.target, "bind", paths.ownFile(index), options))

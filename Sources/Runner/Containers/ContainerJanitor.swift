@@ -97,6 +97,7 @@ struct ContainerJanitor {
         // What was put off ends with this process.
         sweep.waitUntilEmpty()
         Files.remove("\(configuration.dataDirectory)/layers")
+        Files.remove(UnpackedTrees.directory(in: configuration.dataDirectory))
         Files.remove(WorkFolders.keptDirectory(in: configuration.dataDirectory))
         Files.remove(configuration.runDirectory)
     }

@@ -175,8 +175,7 @@ struct ContainerLauncher {
         arguments += [
             "--overlay", lower, "\(paths.layer)/upper", "\(paths.layer)/work", paths.rootfs,
         ]
-        // After the overlay, which gives the layer the ID mapping of a task's own user namespace.
-        if let source = plan.work?.source { arguments += ["--pin", source, paths.workPin] }
+        arguments += plan.fileArguments(paths)
         for (index, file) in plan.ownFiles.enumerated() {
             arguments += ["--pin", file.source, paths.ownFile(index)]
         }

@@ -82,7 +82,7 @@ struct ContainerMaker {
             throw ContainerFailure("\(error)")
         }
         do {
-            try LayerFiles(plan, upper: "\(paths.layer)/upper").write()
+            try LayerFiles(plan, paths).write()
         } catch {
             // The image has a say in these paths, so it may be to blame.
             throw ContainerFailure("\(error)")

@@ -25,6 +25,7 @@ struct ContainerPlanner {
             plan = try plan.mountingWork(paths.work, for: spec)
         }
         try bundles.checkSettings(plan)
+        try bundles.checkSystemFiles(plan)
         try bundles.checkAccount(of: plan, isRootOnHost: wanted.rootfs.directoryPath != nil)
         if plan.work == nil { try bundles.checkProgram(plan) }
         notes += try bundles.notes(on: plan)

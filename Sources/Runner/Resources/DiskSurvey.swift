@@ -40,7 +40,9 @@ final class DiskSurvey {
         startedMilliseconds = Files.written(paths.startedMark)?.milliseconds ?? 0
         walk = TreeWalk(Array(paths.log.utf8), opensDirectories: false)
         // overlayfs builds the copy of a file that is about to be changed in `work`.
-        folders = [paths.work.root, "\(paths.layer)/work", "\(paths.layer)/upper"]
+        folders = [
+            paths.work.root, paths.work.overlayWork, "\(paths.layer)/work", "\(paths.layer)/upper",
+        ]
     }
 
     /// Looks at some more files.

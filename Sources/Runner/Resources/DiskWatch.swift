@@ -120,8 +120,12 @@ extension DiskSpace {
     }
 
     /// Whether so little is free that a task may have to be stopped.
-    var isShort: Bool {
-        sizeBytes < DiskLedger.bytes(total: totalSizeBytes).floor
-            || free.inodes < DiskLedger.inodes(total: totalFileCount).floor
+    var isShort: Bool { isShort(margin: 1) }
+
+    /// Whether less than a multiple of that amount is free.
+    func isShort(margin: UInt64) -> Bool {
+        totalSizeBytes > 0
+            && (sizeBytes < margin * DiskLedger.bytes(total: totalSizeBytes).floor
+                || free.inodes < margin * DiskLedger.inodes(total: totalFileCount).floor)
     }
 }

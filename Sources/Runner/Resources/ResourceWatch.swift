@@ -20,6 +20,7 @@ final class ResourceWatch: Sendable {
     private let memory: MemoryWatch
     private let disk: DiskWatch
     private let pool: TaskPool
+    private let unpacked: UnpackedTrees
     private let configuration: RunnerConfiguration
     private let containers: ContainerProcesses
     private let memoryPatrol = Patrol<ContainerPaths>()
@@ -28,8 +29,11 @@ final class ResourceWatch: Sendable {
     private let verdicts = Mutex<[ContainerID: Verdict]>([:])
 
     /// Starts watching; `nil` for a node without bounds of its own.
-    init?(_ configuration: RunnerConfiguration, _ containers: ContainerProcesses, _ pool: TaskPool)
-    {
+    init?(
+        _ configuration: RunnerConfiguration, _ containers: ContainerProcesses, _ pool: TaskPool,
+        _ unpacked: UnpackedTrees
+    ) {
+        self.unpacked = unpacked
         guard let capacity = configuration.capacity else { return nil }
         self.pool = pool
         self.configuration = configuration
@@ -93,7 +97,9 @@ final class ResourceWatch: Sendable {
     }
 
     private func checkDisk(_ writers: [ContainerID: DiskWatch.Writer]) -> Duration {
-        disk.check(writers) {
+        // Nobody is stopped for space that unused trees are giving back, unless that is too slow.
+        if unpacked.yieldSpace(), disk.space?.isFull == false { return .milliseconds(2) }
+        return disk.check(writers) {
             kill($0.id, Verdict(cause: .filledDisk, largePlaces: $0.largePlaces))
         }
     }

@@ -16,6 +16,10 @@ struct ContainerPlan {
     let account: TaskAccount
     /// The mount at `/work`; `nil` for a task that runs without files.
     let work: RootTree.Mount?
+    /// Keeps that mount's source, if it shows unpacked trees.
+    private var inputs: Overlay?
+    /// The task's installed folders, once they are unpacked.
+    private(set) var software: SoftwareMounts
     /// Files of the node that are mounted read-only, after everything else.
     var ownFiles: [(source: String, target: String)] = []
 
@@ -26,11 +30,12 @@ struct ContainerPlan {
     ///   cannot be mounted.
     init(
         _ spec: TaskSpec, lower: String, hostBinds: [String], volumeSources: [String],
-        devices: DeviceEdits, workSource: String? = nil
+        devices: DeviceEdits, workSource: String? = nil, softwareLayers: [[String]]? = nil
     ) throws(RunnerError) {
         self.spec = spec
         self.lower = lower
         self.hostBinds = hostBinds
+        software = SoftwareMounts(hostBinds: hostBinds)
         self.volumeSources = volumeSources
         self.devices = devices
         var tree = RootTree(lower, as: spec.account)
@@ -40,6 +45,10 @@ struct ContainerPlan {
         work = try workSource.map { (source) throws(RunnerError) in
             try ContainerPlan.mountWork(source, in: &tree)
         }
+        let installed = softwareLayers == nil ? nil : spec.software
+        if let installed, let work {
+            try software.addLinks(of: installed, to: &tree, work: work.target)
+        }
         let earlierCount = tree.mounts.count
         for tmpfs in ContainerPlan.tmpfs(of: spec) {
             tree.mount(nil, at: tmpfs.target, isReadOnly: false)
@@ -48,7 +57,6 @@ struct ContainerPlan {
             try tree.checkAccountReaches(volume.target, ifIn: volumeSources)
             tree.mount(source, at: volume.target, isReadOnly: volume.isReadOnly)
         }
-        self.tree = tree
         if let top = work?.target,
             let above = tree.mounts[earlierCount...].first(where: { top.starts(with: $0.target) })
         {
@@ -56,16 +64,26 @@ struct ContainerPlan {
                 "the \(above.source == nil ? "tmpfs" : "volume") at \(Files.path(above.target)) "
                     + "would hide the task's files in \(TaskFiles.directory); mount it elsewhere")
         }
+        if let installed, let softwareLayers {
+            try software.addFolders(
+                of: installed, layers: softwareLayers, to: &tree, volumes: volumeSources)
+        }
+        self.tree = tree
     }
 
     /// The same container with a folder at `/work`, and with the spec that goes with that.
     func mountingWork(
-        _ folder: WorkFolder, for spec: TaskSpec
+        _ folder: WorkFolder, for spec: TaskSpec, softwareLayers: [[String]]? = nil
     ) throws(ContainerFailure) -> ContainerPlan {
         do {
-            return try ContainerPlan(
+            let layers = folder.inputLayers
+            let inputs = layers.isEmpty ? nil : try Overlay(layers: layers)
+            var plan = try ContainerPlan(
                 spec, lower: lower, hostBinds: hostBinds, volumeSources: volumeSources,
-                devices: devices, workSource: Files.realPath(folder.root))
+                devices: devices, workSource: inputs?.path ?? Files.realPath(folder.root),
+                softwareLayers: softwareLayers)
+            plan.inputs = inputs
+            return plan
         } catch {
             throw ContainerFailure(code: 125, message: "\(error)")
         }

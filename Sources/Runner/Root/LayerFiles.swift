@@ -7,12 +7,13 @@ import Model
 struct LayerFiles {
     private let plan: ContainerPlan
     private let lower: RootTree
-    private let upper: String
+    private let paths: ContainerPaths
+    private var upper: String { "\(paths.layer)/upper" }
 
-    init(_ plan: ContainerPlan, upper: String) {
+    init(_ plan: ContainerPlan, _ paths: ContainerPaths) {
         self.plan = plan
         lower = RootTree(plan.lower)
-        self.upper = upper
+        self.paths = paths
     }
 
     /// Writes the names, name servers and account, and makes `/tmp` and the home directory.
@@ -41,6 +42,8 @@ struct LayerFiles {
             _ = chown(home, user.user, user.group)
             chmod(home, 0o700)
         }
+        try plan.software.write(
+            paths, workTarget: plan.work?.target ?? [], makeDirectory: makeDirectory)
     }
 
     private var files: [(name: String, content: [UInt8]?)] {

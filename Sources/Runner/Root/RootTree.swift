@@ -18,6 +18,8 @@ struct RootTree {
     let account: UnixAccount?
     /// In the order in which the runtime mounts them: a later one hides an earlier one.
     private(set) var mounts: [Mount] = []
+    /// Links that will be made before the container is, by their resolved paths.
+    private var links: [[String]: String] = [:]
 
     /// How many links a path may lead through, as in Linux.
     private static let linksMax = 40
@@ -61,6 +63,21 @@ struct RootTree {
         mounts.append(Mount(target: resolved, source: source, isReadOnly: isReadOnly))
     }
 
+    /// Adds a link that is yet to be made.
+    mutating func addLink(at resolved: [String], to target: String) { links[resolved] = target }
+
+    /// Where the link at a resolved path points; `nil` if there is none.
+    func linkTarget(at resolved: [String]) -> String? {
+        if let target = links[resolved] { return target }
+        guard let (base, rest) = place(of: resolved), !rest.isEmpty else { return nil }
+        return Files.linkTarget(base + Files.path(rest))
+    }
+
+    /// The mount that holds a resolved path; `nil` for the root.
+    func holder(of resolved: [String]) -> Mount? {
+        mounts.last { resolved.starts(with: $0.target) }
+    }
+
     /// The components of a path once all links are followed; its end need not exist.
     ///
     /// - Returns: `nil` when the links form a loop.
@@ -74,9 +91,7 @@ struct RootTree {
                 _ = resolved.popLast()
                 continue
             }
-            guard let (base, rest) = place(of: resolved + [name]), !rest.isEmpty,
-                let link = Files.linkTarget(base + Files.path(rest))
-            else {
+            guard let link = linkTarget(at: resolved + [name]) else {
                 resolved.append(name)
                 continue
             }
@@ -124,9 +139,7 @@ struct RootTree {
     /// The host's directory that holds a resolved path, and the path within it; `nil` in an empty
     /// file system.
     private func place(of resolved: [String]) -> (base: String, rest: [String])? {
-        guard let mount = mounts.last(where: { resolved.starts(with: $0.target) }) else {
-            return (path, resolved)
-        }
+        guard let mount = holder(of: resolved) else { return (path, resolved) }
         return mount.source.map { ($0, Array(resolved.dropFirst(mount.target.count))) }
     }
 

@@ -10,7 +10,13 @@ extension ContainerPlan {
         var spec = self.spec
         let directory = wanted.workingDirectory ?? TaskFiles.directory
         spec.workingDirectory = directory
-        guard let name = files.fallbackProgram, let word = wanted.command.first else { return spec }
+        if let first = wanted.software?.searchPath, !first.isEmpty {
+            let path = (first + BundleWriter.searchPath(spec.environment)).joined(separator: ":")
+            spec.environment = BundleWriter.merge(spec.environment, ["PATH=\(path)"])
+        }
+        guard wanted.software == nil, let name = files.fallbackProgram,
+            let word = wanted.command.first
+        else { return spec }
         // An image's entrypoint comes before the task's command.
         let index = spec.command.count - wanted.command.count
         guard !finds(word, asProgram: index == 0) else { return files.imports.isEmpty ? nil : spec }

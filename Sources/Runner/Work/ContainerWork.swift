@@ -12,11 +12,12 @@ struct ContainerWork {
     private let outputs: WorkOutputs
 
     init(
-        bundles: BundleWriter, quota: DiskQuota, blobs: BlobStore, storing: LargeJobLimit
+        bundles: BundleWriter, quota: DiskQuota, blobs: BlobStore, trees: UnpackedTrees,
+        storing: LargeJobLimit
     ) throws(RunnerError) {
         (self.bundles, self.quota, self.blobs) = (bundles, quota, blobs)
         let data = bundles.configuration.dataDirectory
-        inputs = WorkInputs(blobs: blobs, dataDirectory: data)
+        inputs = WorkInputs(blobs: blobs, trees: trees, bundles.configuration)
         chunks = ChunkStager(blobs: blobs, program: bundles.configuration.chunkProgram)
         folders = try WorkFolders(bundles.configuration)
         outputs = WorkOutputs(blobs: blobs, folders: folders, limit: storing, dataDirectory: data)
@@ -76,7 +77,9 @@ struct ContainerWork {
 
     /// Removes what is in a container's `/work`, once nobody reads it.
     func removeFiles(_ paths: ContainerPaths) {
-        folders.change(paths.id) { Files.remove(paths.work.root) }
+        folders.change(paths.id) {
+            [paths.work.root, paths.work.overlayWork].forEach(Files.remove)
+        }
     }
 
     /// Removes a container's layer, of which `/work` is a part, once nobody reads that.
@@ -103,11 +106,11 @@ struct ContainerWork {
     {
         try quota.limitLayer(plan.spec, paths)
         let quotaBytes = quota.isEnforced ? plan.spec.options.diskBytes : nil
-        try inputs.fill(paths.work, for: plan, id: paths.id, quotaBytes: quotaBytes)
+        let software = try inputs.fill(paths.work, for: plan, id: paths.id, quotaBytes: quotaBytes)
         // All chunks get the same inputs, and every node keeps each chunk's result in memory.
         if plan.spec.chunk?.number ?? 0 > 0 { Files.remove(paths.work.inputNoticeFile) }
         // Links among the inputs decide where the mounts below /work end up.
-        let plan = try plan.mountingWork(paths.work, for: plan.spec)
+        let plan = try plan.mountingWork(paths.work, for: plan.spec, softwareLayers: software)
         try bundles.checkProgram(plan)
         try paths.work.finish(plan)
         return plan

@@ -3,7 +3,6 @@ import Model
 
 /// Puts parents' outputs and a task's own inputs into one folder, and records what met there.
 struct ImportUnpacker {
-    private let folder: WorkFolder
     private let blobs: BlobStore
     private let layers: LayeredUnpacker
     private var omittedMemberCount = 0
@@ -12,14 +11,19 @@ struct ImportUnpacker {
     /// How much of a task's ID names it, as in the client's tables.
     private static let shortIDLength = 12
 
-    init(into folder: WorkFolder, options: UnpackOptions, blobs: BlobStore) {
-        self.folder = folder
+    init(into folder: String, options: UnpackOptions, blobs: BlobStore) {
         self.blobs = blobs
-        layers = LayeredUnpacker(into: folder.root, options: options)
+        layers = LayeredUnpacker(into: folder, options: options)
     }
 
-    /// Unpacks one parent's outputs; a file whose name is taken goes beside the other.
-    mutating func add(_ imported: ImportedFiles, admit: (TreeProgress) throws -> Void) throws {
+    /// Unpacks parents' outputs; a file whose name a later parent has taken goes beside the other.
+    mutating func add(_ imports: [ImportedFiles], admit: (TreeProgress) throws -> Void) throws {
+        for imported in imports.reversed() { try add(imported, admit: admit) }
+    }
+
+    private mutating func add(_ imported: ImportedFiles, admit: (TreeProgress) throws -> Void)
+        throws
+    {
         let path = try TreePath(imported.path)
         let shortID = String(imported.parent.description.suffix(Self.shortIDLength))
         var hasMatch = path.isRoot
@@ -43,20 +47,31 @@ struct ImportUnpacker {
         _ = try add(OutputPart(tree: inputs), below: .root, suffix: nil, admit: admit)
     }
 
-    /// Writes the baseline, and the folder's `inputNotice` if there is something to say.
-    func finish() throws {
+    /// Writes the baseline, if the options ask for one.
+    ///
+    /// - Returns: What the user must be told; often nothing.
+    func finish() throws -> String {
         try layers.finish()
         let clauses: [String?] = [
             omittedMemberCount == 0
                 ? nil : "the parent is a retry that left out \(omittedMemberCount) of the members",
             overwritten.map { "members of one chunk had overwritten \($0)" },
             layers.renamed.text.map { "files had the same name, and were kept as \($0)" },
-            layers.displaced.text.map { "parents' files replaced the uploaded \($0)" },
+            Self.clause(displaced: layers.displaced),
             layers.excluded.text.map { "a retry replaced its failed chunk's \($0)" },
         ]
-        let notice = clauses.compactMap { $0 }.joined(separator: "; ")
-        guard !notice.isEmpty else { return }
-        try Files.write(Array("--upload-from: \(notice)".utf8), to: folder.inputNoticeFile)
+        return clauses.compactMap { $0 }.joined(separator: "; ")
+    }
+
+    /// Names the uploaded files that parents' files have replaced.
+    static func clause(displaced: PathTally) -> String? {
+        displaced.text.map { "parents' files replaced the uploaded \($0)" }
+    }
+
+    /// The `inputNotice` made of such texts; `nil` if all are empty.
+    static func notice(_ texts: [String]) -> String? {
+        let text = texts.filter { !$0.isEmpty }.joined(separator: "; ")
+        return text.isEmpty ? nil : "--upload-from: \(text)"
     }
 
     private func add(

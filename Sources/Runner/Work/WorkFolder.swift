@@ -9,8 +9,14 @@ struct WorkFolder: Sendable {
     /// Holds the folder and its records.
     let directory: String
 
-    /// What is mounted at `/work`.
+    /// What is mounted at `/work`, or the upper folder of the overlay there if it has `inputLayers`.
     var root: String { "\(directory)/root" }
+    /// Where that overlay builds the copy of an input that is about to be changed.
+    var overlayWork: String { "\(directory)/overlay" }
+    /// The paths of `inputLayers`, each followed by a NUL byte.
+    private var layersFile: String { "\(directory)/layers" }
+    /// Has an empty file for each of the `UnpackedTrees` that the task uses.
+    private var usesFolder: String { "\(directory)/trees" }
     /// The state of the inputs as they were unpacked.
     var baseline: String { "\(directory)/baseline" }
     /// The mount points below `/work`, each followed by a NUL byte.
@@ -21,30 +27,61 @@ struct WorkFolder: Sendable {
     /// Whether the folder was prepared completely, and is still there.
     var isReady: Bool { Files.exists(mountsFile) && Files.exists(root) }
 
+    /// The unpacked trees below `root`, the top one first; none if the inputs were copied into it.
+    var inputLayers: [String] {
+        (Files.read(layersFile) ?? []).split(separator: 0).map {
+            String(decoding: $0, as: UTF8.self)
+        }
+    }
+
+    /// The keys of the unpacked trees that must stay for it.
+    var treesInUse: [String] { Files.exists(root) ? Files.names(in: usesFolder) : [] }
+
     // MARK: Before the task runs
 
     /// Makes the empty folder.
-    func create(for user: ProcessUser) throws(RunnerError) {
+    func create(for user: FileOwner) throws(RunnerError) {
         try Files.makeDirectory(root, mode: 0o755)
         guard chown(root, user.user, user.group) == 0, chmod(root, 0o755) == 0 else {
             throw Files.failure("set the owner of", root)
         }
     }
 
+    /// Notes that the task uses an unpacked tree.
+    func recordUse(of key: String) throws(RunnerError) {
+        try Files.makeDirectory(usesFolder)
+        try Files.write([], to: "\(usesFolder)/\(key)")
+    }
+
+    /// Has the folder lie over these layers.
+    func lay(over layers: [String]) throws(RunnerError) {
+        try Files.makeDirectory(overlayWork)
+        try Files.write(Array(layers.map { $0 + "\0" }.joined().utf8), to: layersFile)
+    }
+
     /// Makes the working directory and the parents of mount points, and records the mount points.
     ///
     /// The runtime would make those folders too, but for root instead of the task's user.
     func finish(_ plan: ContainerPlan) throws(RunnerError) {
-        let mountPoints = plan.tree.mounts.compactMap { plan.pathInWork($0.target) }
+        let mountPoints = (plan.tree.mounts.map(\.target) + plan.software.linksInWork)
+            .compactMap(plan.pathInWork)
         let start = plan.spec.workingDirectory.flatMap(plan.tree.resolve).flatMap(plan.pathInWork)
         let user = plan.account.user
         for names in mountPoints.map({ Array($0.dropLast()) }) + [start ?? []] {
             // The plan has resolved all links. The runtime reports whatever cannot be made.
+            var made: [(path: String, input: stat)] = []
             for depth in names.indices {
-                let path = root + Files.path(names[...depth])
-                guard mkdir(path, 0o755) == 0 else { continue }
-                _ = chown(path, user.user, user.group)
-                chmod(path, 0o755)
+                let inside = Files.path(names[...depth])
+                // An overlay shows the upper folder's mode and time, so those of an input are copied.
+                let input = plan.work?.source.flatMap { Files.status($0 + inside) }
+                if let input, input.st_mode & S_IFMT != S_IFDIR { break }
+                guard mkdir(root + inside, 0o755) == 0 else { continue }
+                _ = chown(root + inside, user.user, user.group)
+                chmod(root + inside, input?.st_mode ?? 0o755)
+                if let input { made.append((root + inside, input)) }
+            }
+            for (path, input) in made {
+                utimensat(AT_FDCWD, path, [input.st_atim, input.st_mtim], 0)
             }
         }
         let record = mountPoints.map { $0.joined(separator: "/") + "\0" }.joined()
@@ -53,22 +90,48 @@ struct WorkFolder: Sendable {
 
     // MARK: While and after it runs
 
-    /// What counts as the task's outputs.
-    func outputs(of files: TaskFiles) throws -> PackSelection {
-        files.downloads.isEmpty
-            ? .changed(baseline: baseline) : .matching(try DownloadGlobs(files.downloads))
+    /// What counts as the task's outputs; `nil` for all that is new or changed.
+    func outputs(of files: TaskFiles) throws -> PackSelection? {
+        files.downloads.isEmpty ? nil : .matching(try DownloadGlobs(files.downloads))
     }
 
     /// Packs a selection of the folder, without its mount points; links stay links.
     func pack(
-        _ selection: PackSelection, into writer: TreeWriter, sizeBytesMax: UInt64,
+        _ selection: PackSelection?, into writer: TreeWriter, sizeBytesMax: UInt64,
         ticket: LargeJobLimit.Ticket
     ) throws -> FileTree {
         var options = PackOptions()
-        options.isUntrusted = true
-        options.selection = try LinkTargets(in: root, baseline: baseline).adding(to: selection)
         options.progress = { ticket.admit($0) }
         options.sizeBytesMax = sizeBytesMax
+        let layers = inputLayers
+        // Most members of an array change nothing, which takes no mount to see.
+        if layers.isEmpty || selection == nil && Files.names(in: root).isEmpty {
+            return try pack(
+                selection, of: root, .changed(baseline: baseline), into: writer, options)
+        }
+        // A folder that was kept may have outlived the boot, and with it the inputs.
+        let lower = layers.allSatisfy(Files.exists) ? layers : [usesFolder + "/none"]
+        try Files.makeDirectory(lower[0])
+        return try Overlay(layers: lower).read { inputs in
+            try Overlay(layers: [root] + lower).read { merged in
+                let changes = PackSelection.overlaid(inputs: inputs, upper: root)
+                do {
+                    return try pack(selection, of: merged, changes, into: writer, options)
+                } catch let error as FileTreeError {
+                    throw FileTreeError(error.code, "\(error)".replacing(merged, with: root))
+                }
+            }
+        }
+    }
+
+    private func pack(
+        _ selection: PackSelection?, of folder: String, _ changes: PackSelection,
+        into writer: TreeWriter, _ options: PackOptions
+    ) throws -> FileTree {
+        var options = options
+        options.isUntrusted = true
+        options.selection = try LinkTargets(in: folder, changes: changes)
+            .adding(to: selection ?? changes)
         let mountPoints = self.mountPoints
         if !mountPoints.isEmpty {
             options.filter = { path, status in
@@ -77,7 +140,7 @@ struct WorkFolder: Sendable {
                 return isParent ? .descend : .include
             }
         }
-        return try TreePacker.pack([PackSource(path: root)], into: writer, options: options).tree
+        return try TreePacker.pack([PackSource(path: folder)], into: writer, options: options).tree
     }
 
     private var mountPoints: [TreePath] {

@@ -23,6 +23,17 @@ final class WorkFolders: @unchecked Sendable {
     /// Where a data directory has the folders that outlive their containers.
     static func keptDirectory(in dataDirectory: String) -> String { "\(dataDirectory)/unstored" }
 
+    /// The keys of the unpacked trees that any folder needs.
+    static func treesInUse(in dataDirectory: String) -> Set<String> {
+        let (layers, kept) = ("\(dataDirectory)/layers", keptDirectory(in: dataDirectory))
+        // In the order in which a folder moves, so that none is missed.
+        let inLayers = Files.names(in: layers).flatMap {
+            WorkFolder(directory: "\(layers)/\($0)/files").treesInUse
+        }
+        return Set(inLayers).union(
+            Files.names(in: kept).flatMap { WorkFolder(directory: "\(kept)/\($0)").treesInUse })
+    }
+
     /// Finds the folders that an earlier daemon has kept.
     init(_ configuration: RunnerConfiguration) throws(RunnerError) {
         self.configuration = configuration

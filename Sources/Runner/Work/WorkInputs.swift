@@ -24,15 +24,21 @@ final class WorkInputs: Sendable {
     private static let entrySizeBytes: UInt64 = 4_096
 
     private let blobs: BlobStore
+    private let trees: UnpackedTrees
     private let dataDirectory: String
     private let limit = LargeJobLimit()
     /// The containers that are being created, and whether each was killed meanwhile.
     private let isKilled = Mutex<[ContainerID: Bool]>([:])
     private let refusals = Mutex<[(task: TaskID, count: Int)]>([])
+    /// Whether overlays work here, once that is known.
+    private let canStack: Mutex<Bool?>
 
-    init(blobs: BlobStore, dataDirectory: String) {
+    init(blobs: BlobStore, trees: UnpackedTrees, _ configuration: RunnerConfiguration) {
         self.blobs = blobs
-        self.dataDirectory = dataDirectory
+        self.trees = trees
+        dataDirectory = configuration.dataDirectory
+        // In a user namespace an overlay cannot rename a folder of its lower layers.
+        canStack = Mutex(configuration.rootlessUser == nil ? nil : false)
     }
 
     /// A container with files is about to be created.
@@ -50,33 +56,42 @@ final class WorkInputs: Sendable {
         isKilled.withLock { $0[id] = nil }
     }
 
-    /// Makes a container's folder, and unpacks the inputs into it for the task's user; blocks.
+    /// Makes a container's folder, and unpacks its inputs and software for the task's user; blocks.
     ///
     /// - Parameters:
     ///   - folder: Where the files go.
     ///   - plan: The container's plan.
     ///   - id: The container.
     ///   - quotaBytes: The disk limit that is enforced on the folder, if there is one.
+    /// - Returns: The layers of each of its installed folders.
     /// - Throws: `Failure`; part of the files may be left in the folder.
     func fill(
         _ folder: WorkFolder, for plan: ContainerPlan, id: ContainerID, quotaBytes: UInt64?
-    ) throws(Failure) {
+    ) throws(Failure) -> [[String]] {
         do {
-            try folder.create(for: plan.account.user)
-            guard let files = plan.spec.files else { return }
+            let owner = FileOwner(user: plan.account.user.user, group: plan.account.user.group)
+            try folder.create(for: owner)
+            guard let files = plan.spec.files else { return [] }
             var options = UnpackOptions()
-            options.owner = FileOwner(user: plan.account.user.user, group: plan.account.user.group)
-            options.baselinePath = folder.baseline
+            options.owner = owner
             options.isCanceled = { [self] in isKilled.withLock { $0[id] == true } }
-            try limit.run { ticket in
-                var total = TreeProgress()
-                try unpack(files, into: folder, options: options) { size in
-                    try checkRoom(for: size, quotaBytes: quotaBytes)
-                    total.sizeBytes += size.sizeBytes
-                    total.entryCount += size.entryCount
-                    ticket.admit(total, isCanceled: options.isCanceled)
-                }
+            if options.isCanceled() { throw FileTreeError.canceled }
+            // No slot is held while another task unpacks a tree, since that may be waiting for one.
+            let shared = InputLayers(
+                trees, blobs, for: folder, options: options, canStack: tryOverlay()
+            ) { [self, options] in try write(quotaBytes: nil, options, $0) }
+            let software = try (plan.spec.software?.folders ?? []).map {
+                try shared.software($0.tree.digest)
             }
+            let notice: String?
+            if let work = try shared.work(files) {
+                try folder.lay(over: work.layers)
+                notice = work.notice
+            } else {
+                notice = try copy(files, into: folder, options: options, quotaBytes: quotaBytes)
+            }
+            if let notice { try Files.write(Array(notice.utf8), to: folder.inputNoticeFile) }
+            return software
         } catch {
             let failure = classify(
                 error, "unpack the task's files", in: folder, hasQuota: quotaBytes != nil)
@@ -100,23 +115,52 @@ final class WorkInputs: Sendable {
         }
     }
 
-    /// Unpacks the inputs and the imports; `admit` hears of each tree first.
-    private func unpack(
-        _ files: TaskFiles, into folder: WorkFolder, options: UnpackOptions,
-        admit: (TreeProgress) throws -> Void
-    ) throws {
-        if files.imports.isEmpty {
-            guard let inputs = files.inputs?.digest else { return }
-            let reader = try blobs.reader(of: inputs)
-            try admit(TreeProgress(try TreeManifest(root: inputs, from: reader).tree))
-            return try TreeUnpacker.unpack(
-                inputs, from: ReadAhead(reader), into: folder.root, options: options)
+    /// A trial on a full disk proves nothing, and is repeated.
+    private func tryOverlay() -> Bool {
+        canStack.withLock { known in
+            if let known { return known }
+            let isUsable = Overlay.isUsable(trialFolder: trees.scratchPath)
+            if isUsable || DiskSpace(of: dataDirectory)?.isFull == false { known = isUsable }
+            return isUsable
         }
-        var merged = ImportUnpacker(into: folder, options: options, blobs: blobs)
-        // The first to bring a name keeps it.
-        for imported in files.imports.reversed() { try merged.add(imported, admit: admit) }
-        if let inputs = files.inputs { try merged.add(inputs: inputs.digest, admit: admit) }
-        try merged.finish()
+    }
+
+    /// Unpacks the inputs and the imports into the task's own folder; returns its `inputNotice`.
+    private func copy(
+        _ files: TaskFiles, into folder: WorkFolder, options: UnpackOptions, quotaBytes: UInt64?
+    ) throws -> String? {
+        var options = options
+        options.baselinePath = folder.baseline
+        var notice: String?
+        try write(quotaBytes: quotaBytes, options) { admit in
+            if files.imports.isEmpty {
+                guard let inputs = files.inputs?.digest else { return }
+                let reader = try blobs.reader(of: inputs)
+                try admit(TreeProgress(try TreeManifest(root: inputs, from: reader).tree))
+                return try TreeUnpacker.unpack(
+                    inputs, from: ReadAhead(reader), into: folder.root, options: options)
+            }
+            var merged = ImportUnpacker(into: folder.root, options: options, blobs: blobs)
+            try merged.add(files.imports, admit: admit)
+            if let inputs = files.inputs { try merged.add(inputs: inputs.digest, admit: admit) }
+            notice = ImportUnpacker.notice([try merged.finish()])
+        }
+        return notice
+    }
+
+    /// Runs an unpacking in its turn, if the disk has room for it.
+    private func write(quotaBytes: UInt64?, _ options: UnpackOptions, _ job: InputLayers.Job) throws
+    {
+        try limit.run { ticket in
+            var total = TreeProgress()
+            try job { size in
+                trees.evict { shortage(for: size) != nil }
+                try checkRoom(for: size, quotaBytes: quotaBytes)
+                total.sizeBytes += size.sizeBytes
+                total.entryCount += size.entryCount
+                ticket.admit(total, isCanceled: options.isCanceled)
+            }
+        }
     }
 
     /// Refuses before anything is written, so that other tasks never meet a full disk.
@@ -126,19 +170,24 @@ final class WorkInputs: Sendable {
                 "the task's files take \(tree.sizeBytes) bytes, more than its disk limit of "
                     + "\(quotaBytes) bytes; raise --disk")
         }
-        guard let disk = DiskSpace(of: dataDirectory) else { return }
+        if let shortage = shortage(for: tree) { throw shortage }
+    }
+
+    private func shortage(for tree: TreeProgress) -> Failure? {
+        guard let disk = DiskSpace(of: dataDirectory) else { return nil }
         let needed = max(tree.sizeBytes, tree.entryCount * WorkInputs.entrySizeBytes)
         let free = disk.sizeBytes - min(disk.sizeBytes, DiskSpace.sizeBytesMin)
         guard needed <= free else {
-            throw .declined(
+            return .declined(
                 "not enough disk space on the node: the task's files need \(needed >> 20) MiB, and "
                     + "\(free >> 20) MiB are available")
         }
         if let count = disk.fileCount, tree.entryCount + DiskSpace.fileCountMin > count {
-            throw .declined(
+            return .declined(
                 "not enough inodes on the node: the task has \(tree.entryCount) files, and the "
                     + "disk has room for \(count)")
         }
+        return nil
     }
 
     private func classify(

@@ -80,7 +80,7 @@ final class WorkOutputs: Sendable {
     }
 
     private func store(
-        _ selection: PackSelection, of folder: WorkFolder, unlessEmpty: Bool
+        _ selection: PackSelection?, of folder: WorkFolder, unlessEmpty: Bool
     ) throws -> FileTree {
         try limit.run { ticket in
             let writer = blobs.writer(for: .outputs)

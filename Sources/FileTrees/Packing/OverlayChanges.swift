@@ -1,0 +1,100 @@
+import CShims
+import Glibc
+
+/// Tells what a task has changed in an overlay, during a walk of the merged files.
+///
+/// The upper folder says where to look, so the inputs are not walked. It does not say what has changed:
+/// it also holds files that were only opened for writing, and a renamed folder is empty there.
+final class OverlayChanges {
+    private struct Level {
+        let path: TreePath
+        let inputs: OpenFile?
+        let upper: OpenFile?
+        /// Whether all that `upper` does not name is an input in its old place.
+        let isInPlace: Bool
+    }
+
+    private var levels: [Level]
+
+    private static let redirect = "trusted.overlay.redirect"
+    private static let metacopy = "trusted.overlay.metacopy"
+
+    init(inputs: String, upper: String) throws(FileTreeError) {
+        levels = [
+            Level(
+                path: .root, inputs: try OutputFolder.destination(inputs).file,
+                upper: try OutputFolder.destination(upper).file, isInPlace: true)
+        ]
+    }
+
+    /// The folder whose names stand for those of the folder that was judged last, if fewer will do.
+    func listing(of path: TreePath) -> OpenFile? {
+        levels.last.flatMap { $0.path == path && $0.isInPlace ? $0.upper : nil }
+    }
+
+    /// Judges the entries of the walk, in its order.
+    func decision(on item: WalkItem) -> PackDecision {
+        while !levels[levels.count - 1].path.contains(item.path) { levels.removeLast() }
+        let parent = levels[levels.count - 1]
+        let (now, before) = (item.status, parent.inputs?.status(of: item.name))
+        if now.kind == .folder {
+            let upper = parent.upper?.openFolder(item.name)
+            levels.append(
+                Level(
+                    path: item.path, inputs: parent.inputs?.enterFolder(item.name), upper: upper,
+                    isInPlace: parent.isInPlace && upper?.has(Self.redirect) == false))
+            // A folder's times change with its content, which is judged entry by entry.
+            return before?.kind == .folder && before?.mode == now.mode ? .descend : .include
+        }
+        guard let before, let inputs = parent.inputs, before.kind == now.kind,
+            before.mode == now.mode, before.sizeBytes == now.sizeBytes,
+            before.modifiedNanoseconds == now.modifiedNanoseconds
+        else { return .include }
+        if before == now { return .skip }
+        if parent.isInPlace, now.kind == .file, let copy = parent.upper?.openFile(item.name),
+            copy.has(Self.metacopy), !copy.has(Self.redirect)
+        {
+            return .skip
+        }
+        return item.hasSameContent(asNamesakeIn: inputs) ? .skip : .include
+    }
+}
+
+extension PathTally {
+    /// The entries of the folder `lower` that different ones of `upper` hide in an overlay.
+    package init(of lower: String, hiddenBy upper: String) throws {
+        self.init()
+        var folders = [(path: TreePath.root, file: try OutputFolder.destination(lower).file)]
+        try MergedWalk([PackSource(path: upper)], isUntrusted: true).run { item in
+            while !folders[folders.count - 1].path.contains(item.path) { folders.removeLast() }
+            let parent = folders[folders.count - 1].file
+            guard let hidden = parent.status(of: item.name) else { return false }
+            if item.status.kind == .folder, let folder = parent.enterFolder(item.name) {
+                folders.append((item.path, folder))
+                return true
+            }
+            let isSame =
+                hidden.kind == item.status.kind && hidden.sizeBytes == item.status.sizeBytes
+                && item.hasSameContent(asNamesakeIn: parent)
+            if !isSame { add(item.path) }
+            return false
+        }
+    }
+}
+
+extension WalkItem {
+    /// Compares a file or link with one of the same kind in another folder.
+    fileprivate func hasSameContent(asNamesakeIn other: OpenFile) -> Bool {
+        if status.kind == .link { return folder.linkTarget(of: name) == other.linkTarget(of: name) }
+        guard let ours = folder.openFile(name), let theirs = other.openFile(name) else {
+            return false
+        }
+        return ours.hasSameContent(as: theirs, sizeBytes: status.sizeBytes)
+    }
+}
+
+extension OpenFile {
+    fileprivate func has(_ attribute: String) -> Bool {
+        magpie_has_attribute(descriptor, attribute) != 0
+    }
+}

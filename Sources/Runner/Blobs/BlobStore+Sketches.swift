@@ -1,0 +1,12 @@
+import FileTrees
+package import Model
+
+extension BlobStore {
+    /// The sketch of a stored tree; `nil` when it is not here, or can't be read.
+    package func sketch(of tree: BlobDigest) async -> TreeSketch? {
+        try? await perform { [self] () throws(BlobError) in
+            let source = try reader(of: tree)
+            return try? TreeManifest(root: tree, from: source).sketch(from: source)
+        }
+    }
+}

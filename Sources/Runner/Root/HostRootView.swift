@@ -1,0 +1,34 @@
+import Glibc
+
+/// Tells what a task without an image would find on this machine, and nothing about the rest of it.
+package final class HostRootView: Sendable {
+    private let skeleton: @Sendable () -> String?
+    private let host: String
+    private let thread = BlockingQueue(width: 1)
+
+    /// The machine, as `uname -m` prints it.
+    package static var architecture: String {
+        var system = utsname()
+        uname(&system)
+        return withUnsafeBytes(of: system.machine) {
+            String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
+        }
+    }
+
+    /// Looks through the skeleton that the closure returns; `host` is the prefix of the host's paths.
+    package init(host: String = "", skeleton: @escaping @Sendable () -> String?) {
+        self.skeleton = skeleton
+        self.host = host
+    }
+
+    /// Those of the paths at which a task would find nothing; all of them without a skeleton.
+    package func missing(_ paths: [String]) async -> [String] {
+        await thread.run { [self] in
+            guard var tree = skeleton().map({ RootTree($0) }) else { return paths }
+            for bind in HostRootfs.binds(on: host) {
+                tree.mount(host + bind, at: bind, isReadOnly: true)
+            }
+            return paths.filter { tree.entry($0) == nil }
+        }
+    }
+}

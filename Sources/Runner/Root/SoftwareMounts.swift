@@ -1,0 +1,202 @@
+import Glibc
+import Model
+
+/// Where a task's installed folders and their links are in its container.
+struct SoftwareMounts {
+    /// Layers that the launcher stacks, and the runtime mounts read-only.
+    struct Stack {
+        let target: [String]
+        /// The top one first.
+        let layers: [String]
+    }
+
+    /// What must be made before the container is: a link, or else a mount point.
+    private struct Addition {
+        let path: [String]
+        let linkTarget: String?
+    }
+
+    private(set) var folders: [Stack] = []
+    /// The host's read-only directories that get more names, outer ones first.
+    private(set) var extended: [[String]] = []
+    private var inRoot: [Addition] = []
+    private var inWork: [Addition] = []
+    private var inHost: [(directory: [String], addition: Addition)] = []
+    /// Keeps the paths by which the container's tree knows the folders.
+    private var views: [Overlay] = []
+    private let hostBinds: [String]
+
+    /// Begins with none; `hostBinds` are the host's directories that the container has at their own paths.
+    init(hostBinds: [String]) { self.hostBinds = hostBinds }
+
+    /// The links in `/work`, which are no outputs.
+    var linksInWork: [[String]] { inWork.map(\.path) }
+
+    /// Adds the links; they come before volumes, whose targets may lead through them.
+    mutating func addLinks(of software: TaskSoftware, to tree: inout RootTree, work: [String])
+        throws(RunnerError)
+    {
+        for link in software.links {
+            var names = Files.components(link.path)
+            guard let name = names.popLast(), let parent = tree.resolve(Files.path(names)),
+                Self.isAllowed(parent + [name])
+            else {
+                throw RunnerError("cannot make a link at \(link.path)")
+            }
+            let path = parent + [name]
+            // An image, or the uploaded files, may have the same link.
+            if tree.linkTarget(at: path) == link.target { continue }
+            let addition = Addition(path: path, linkTarget: link.target)
+            if path.starts(with: work) {
+                guard tree.entry(Files.path(path)) == nil, tree.linkTarget(at: path) == nil else {
+                    throw RunnerError(
+                        "the environment needs a link at \(link.path), where the task has a file "
+                            + "of its own; move the project out of \(TaskFiles.directory)")
+                }
+                inWork.append(addition)
+            } else if let mount = tree.holder(of: parent), mount.isReadOnly {
+                try extend(mount, with: addition)
+            } else {
+                inRoot.append(addition)
+            }
+            tree.addLink(at: path, to: link.target)
+        }
+    }
+
+    /// Adds the folders, after all other mounts; `layers` has those of each.
+    mutating func addFolders(
+        of software: TaskSoftware, layers: [[String]], to tree: inout RootTree, volumes: [String]
+    ) throws(RunnerError) {
+        for link in inRoot {
+            guard let mount = tree.holder(of: link.path) else { continue }
+            throw RunnerError(
+                "the \(mount.source == nil ? "tmpfs" : "volume") at \(Files.path(mount.target)) "
+                    + "would hide the link at \(Files.path(link.path)) that the environment "
+                    + "needs; mount it elsewhere")
+        }
+        for (folder, layers) in zip(software.folders, layers) {
+            guard let target = tree.resolve(folder.path), Self.isAllowed(target) else {
+                throw RunnerError("cannot mount a folder at \(folder.path)")
+            }
+            guard tree.entry(folder.path)?.isDirectory != false else {
+                throw RunnerError("cannot mount \(folder.path): the container has a file there")
+            }
+            if let inner = tree.mounts.first(where: { $0.target.starts(with: target) }) {
+                throw RunnerError(
+                    "\(folder.path) would hide the container's \(Files.path(inner.target)); send "
+                        + "a folder below or beside it")
+            }
+            if tree.entry(folder.path) == nil, let mount = tree.holder(of: target) {
+                if mount.source.map(volumes.contains) == true {
+                    throw RunnerError(
+                        "\(folder.path) is not in the volume at \(Files.path(mount.target)), and "
+                            + "cannot be mounted there; mount the volume elsewhere")
+                }
+                if mount.isReadOnly {
+                    try extend(mount, with: Addition(path: target, linkTarget: nil))
+                }
+            }
+            let view = try Overlay(layers: layers)
+            views.append(view)
+            folders.append(Stack(target: target, layers: layers))
+            tree.mount(view.path, at: folder.path, isReadOnly: true)
+        }
+    }
+
+    /// The runtime relies on what it mounts in these places.
+    private static func isAllowed(_ resolved: [String]) -> Bool {
+        resolved.first.map { !["proc", "sys", "dev"].contains($0) } ?? false
+    }
+
+    /// Nothing can be made in a read-only mount, so the nearest directory there gets a layer on top.
+    ///
+    /// That layer decides who may enter, so the directory must be one that everybody can read.
+    private mutating func extend(_ mount: RootTree.Mount, with addition: Addition)
+        throws(RunnerError)
+    {
+        var directory = Array(addition.path.dropLast())
+        while directory.count > mount.target.count, !Files.exists(Files.path(directory)) {
+            directory.removeLast()
+        }
+        let top = Files.path(mount.target)
+        guard hostBinds.contains(top), mount.source == Files.realPath(top),
+            let mode = Files.status(Files.realPath(Files.path(directory)))?.st_mode,
+            mode & (S_IFMT | 0o005) == S_IFDIR | 0o005
+        else {
+            throw RunnerError(
+                "cannot make \(Files.path(addition.path)): the container has \(top) read-only")
+        }
+        inHost.append((directory, addition))
+        if !extended.contains(directory) { extended.append(directory) }
+        extended.sort { $0.count < $1.count }
+    }
+
+    /// What is mounted over each of the `extended` directories.
+    func extensions(_ paths: ContainerPaths) -> [Stack] {
+        extended.enumerated().map {
+            Stack(target: $1, layers: ["\(paths.layer)/added-\($0)", Files.path($1)])
+        }
+    }
+
+    /// Makes the links and mount points; `makeDirectory` gives the host's path of one in the root.
+    func write(
+        _ paths: ContainerPaths, workTarget: [String],
+        makeDirectory: (String) throws(RunnerError) -> String?
+    ) throws(RunnerError) {
+        func make(_ addition: Addition, in directory: String?) throws(RunnerError) {
+            let path = directory.map { "\($0)/\(addition.path.last ?? "")" } ?? ""
+            let result = addition.linkTarget.map { symlink($0, path) } ?? mkdir(path, 0o755)
+            guard result == 0 else { throw Files.failure("create", Files.path(addition.path)) }
+        }
+        for link in inRoot {
+            let parent = link.path.dropLast()
+            try make(
+                link,
+                in: parent.isEmpty ? "\(paths.layer)/upper" : try makeDirectory(Files.path(parent)))
+        }
+        for link in inWork {
+            let parent = link.path.dropLast().dropFirst(workTarget.count)
+            try make(link, in: paths.work.root + Files.path(parent))
+        }
+        for stack in extensions(paths) {
+            for (directory, addition) in inHost where directory == stack.target {
+                var parent = stack.layers[0]
+                for name in [""] + addition.path.dropLast().dropFirst(directory.count) {
+                    parent += "/\(name)"
+                    mkdir(parent, 0o755)
+                    chmod(parent, 0o755)
+                }
+                try make(addition, in: parent)
+            }
+        }
+    }
+}
+
+extension ContainerPlan {
+    /// The extended directories and then the installed folders, and where the launcher pins each.
+    func stacks(_ paths: ContainerPaths) -> [(stack: SoftwareMounts.Stack, pin: String)] {
+        (software.extensions(paths) + software.folders).enumerated().map {
+            ($1, "\(paths.bundle)/stack-\($0)")
+        }
+    }
+
+    /// The launcher's options for `/work` and the installed folders.
+    ///
+    /// They come after the root's overlay, which gives the layer the ID mapping of `--userns`.
+    func fileArguments(_ paths: ContainerPaths) -> [String] {
+        guard work != nil else { return [] }
+        func joined(_ layers: [String]) -> String {
+            layers.map(Files.realPath).joined(separator: ":")
+        }
+        let (folder, layers) = (paths.work, paths.work.inputLayers)
+        var arguments =
+            layers.isEmpty
+            ? ["--pin", Files.realPath(folder.root), paths.workPin]
+            : ["--inputs", joined(layers), folder.root, folder.overlayWork, paths.workPin]
+        for (index, (stack, pin)) in stacks(paths).enumerated() {
+            let option = index < software.extended.count ? "--stack" : "--own-stack"
+            arguments += [option, joined(stack.layers), pin]
+        }
+        return arguments
+    }
+}

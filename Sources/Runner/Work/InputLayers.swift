@@ -1,0 +1,130 @@
+import FileTrees
+import Glibc
+import Model
+
+/// Finds or unpacks the layers that one task mounts.
+struct InputLayers {
+    /// An unpacking, which tells its argument what it is about to write, and may be refused.
+    typealias Job = ((TreeProgress) throws -> Void) throws -> Void
+
+    private let trees: UnpackedTrees
+    private let blobs: BlobStore
+    private let folder: WorkFolder
+    private let options: UnpackOptions
+    /// Whether this node can mount one layer over another.
+    private let canStack: Bool
+    private let run: (Job) throws -> Void
+
+    /// A tree has a path that an overlay could not rename.
+    private struct LongPath: Error {}
+
+    init(
+        _ trees: UnpackedTrees, _ blobs: BlobStore, for folder: WorkFolder, options: UnpackOptions,
+        canStack: Bool, run: @escaping (Job) throws -> Void
+    ) {
+        (self.trees, self.blobs, self.folder) = (trees, blobs, folder)
+        (self.options, self.canStack, self.run) = (options, canStack, run)
+    }
+
+    /// The layers below `/work`, the top one first, and what to tell the user about them.
+    ///
+    /// - Returns: `nil` when the files must be copied instead.
+    func work(_ files: TaskFiles) throws -> (layers: [String], notice: String?)? {
+        guard canStack, files.inputs != nil || !files.imports.isEmpty else { return nil }
+        do {
+            let inputs = try files.inputs.map { try layers(of: $0.digest, isWritable: true) } ?? []
+            guard !files.imports.isEmpty else { return (inputs, nil) }
+            let parents = try merged(files.imports)
+            var notices = [Files.text("\(parents)/notice") ?? ""]
+            if let own = files.inputs {
+                notices.append(try hidden(own.digest, inputs, by: parents))
+            }
+            return (["\(parents)/root"] + inputs, ImportUnpacker.notice(notices))
+        } catch is LongPath {
+            return nil
+        }
+    }
+
+    /// The layers of an installed folder.
+    func software(_ tree: BlobDigest) throws -> [String] { try layers(of: tree, isWritable: false) }
+
+    /// A tree that resembles an unpacked one is written as the difference to it.
+    private func layers(of tree: BlobDigest, isWritable: Bool) throws -> [String] {
+        try layers(named: "\(isWritable ? "inputs" : "software") \(tree)") { draft, record in
+            let reader = try blobs.reader(of: tree)
+            let manifest = try TreeManifest(root: tree, from: reader)
+            var options = options
+            if canStack {
+                let listing = try TreeListing(
+                    of: manifest, from: reader, writingTo: "\(draft)/listing")
+                if isWritable, listing.hasLongPath { throw LongPath() }
+                record.sample = listing.sample
+                for base in try trees.bases(for: record, user: folder) where record.base == nil {
+                    let delta = TreeDelta(from: "\(base.folder)/listing", to: "\(draft)/listing")
+                    if delta.isWorthwhile { (record.base, options.delta) = (base.key, delta) }
+                }
+            }
+            try run { admit in
+                try admit(options.delta?.size ?? TreeProgress(manifest.tree))
+                try TreeUnpacker.unpack(
+                    tree, from: ReadAhead(reader), into: "\(draft)/root", options: options)
+            }
+        }.map { "\($0)/root" }
+    }
+
+    /// All parents' outputs are one layer, apart from the task's own inputs.
+    private func merged(_ imports: [ImportedFiles]) throws -> String {
+        var name = ByteWriter()
+        name.list(imports) { writer, imported in
+            imported.parent.encode(into: &writer)
+            writer.list([imported.path, imported.overwritten ?? ""]) { $0.string($1) }
+            writer.varint(UInt64(imported.omittedMemberCount))
+            writer.list(imported.parts) { writer, part in
+                writer.signed(part.firstIndex.map(Int64.init) ?? -1)
+                writer.list([part.tree] + part.replacedBy) { $1.encode(into: &$0) }
+            }
+        }
+        return try layers(named: "imports \(BlobDigest(hashing: name.bytes))") { draft, _ in
+            for tree in imports.flatMap(\.trees) {
+                let reader = try blobs.reader(of: tree)
+                let manifest = try TreeManifest(root: tree, from: reader)
+                if try TreeListing(of: manifest, from: reader, writingTo: nil).hasLongPath {
+                    throw LongPath()
+                }
+            }
+            var merged = ImportUnpacker(into: "\(draft)/root", options: options, blobs: blobs)
+            try run { admit in try merged.add(imports, admit: admit) }
+            try Files.write(Array(try merged.finish().utf8), to: "\(draft)/notice")
+        }[0]
+    }
+
+    /// Says which inputs the parents' files hide; an empty tree keeps the answer for the next member.
+    private func hidden(_ tree: BlobDigest, _ inputs: [String], by parents: String) throws -> String
+    {
+        let kept = try layers(named: "hidden \(tree) \(parents)") { draft, _ in
+            let hidden = try Overlay(layers: inputs).read {
+                try PathTally(of: $0, hiddenBy: "\(parents)/root")
+            }
+            try Files.write(
+                Array((ImportUnpacker.clause(displaced: hidden) ?? "").utf8), to: "\(draft)/notice")
+        }
+        return Files.text("\(kept[0])/notice") ?? ""
+    }
+
+    private func layers(
+        named name: String, unpack: (String, inout UnpackedTrees.Record) throws -> Void
+    ) throws -> [String] {
+        let owner = options.owner ?? FileOwner(user: 0, group: 0)
+        var record = UnpackedTrees.Record(owner: "\(owner.user):\(owner.group)")
+        let key = BlobDigest(hashing: Array("\(record.owner) \(name)".utf8)).hex
+        return try trees.layers(of: key, for: folder) {
+            if options.isCanceled() { throw FileTreeError.canceled }
+        } unpack: { draft in
+            try WorkFolder(directory: draft).create(for: owner)
+            try unpack(draft, &record)
+            var walk = TreeWalk(Array(draft.utf8), opensDirectories: false)
+            while let step = walk.next() { record.sizeBytes += UInt64(step.status.st_blocks) * 512 }
+            return record
+        }
+    }
+}

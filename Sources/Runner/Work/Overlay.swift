@@ -1,0 +1,66 @@
+import CShims
+import Glibc
+
+/// An overlay that is mounted nowhere, and that only this process can see, until it lets go of it.
+///
+/// A container's own mounts are in its monitor's namespace. The daemon reads the same layers this way, so
+/// that no crash leaves a mount behind.
+final class Overlay: Sendable {
+    /// The merged files.
+    let path: String
+    private let mount: Int32
+
+    /// Shows folders read-only, the first on top; a single one is shown as it is.
+    convenience init(layers: [String]) throws(RunnerError) {
+        try self.init(layers: layers, writable: [:])
+    }
+
+    private init(layers: [String], writable: [String: String]) throws(RunnerError) {
+        var opened: [Int32] = []
+        defer { for folder in opened { close(folder) } }
+        // An option may have 255 bytes, and no comma or colon.
+        func shortPath(_ folder: String) throws(RunnerError) -> String {
+            let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+            guard descriptor >= 0 else { throw Files.failure("open", folder) }
+            opened.append(descriptor)
+            return "/proc/self/fd/\(descriptor)"
+        }
+        var options = "lowerdir=" + (try layers.map(shortPath)).joined(separator: ":")
+        for (name, folder) in writable { options += ",\(name)=\(try shortPath(folder))" }
+        options += ",\(Overlay.options)\(writable.isEmpty ? "" : ",volatile")"
+        mount = opened.count == 1 ? opened.removeLast() : magpie_mount_overlay(options)
+        guard mount >= 0 else { throw Files.failure("mount an overlay of", layers[0]) }
+        path = "/proc/self/fd/\(mount)/."
+    }
+
+    deinit { close(mount) }
+
+    /// With these, renaming an input or changing its mode copies no data; `magpie-launch` uses the same.
+    private static let options = "redirect_dir=on,metacopy=on,index=off"
+
+    /// Whether an overlay can serve as `/work` where this new folder is; blocks.
+    ///
+    /// A kernel may accept the options and do without them, so a folder is renamed to find out.
+    static func isUsable(trialFolder folder: String) -> Bool {
+        defer { Files.remove(folder) }
+        for name in ["lower/old/inner", "upper", "work"] {
+            try? Files.makeDirectory("\(folder)/\(name)")
+        }
+        let (lower, upper) = ("\(folder)/lower", "\(folder)/upper")
+        func isRenamed() throws -> Bool {
+            let writable = ["upperdir": upper, "workdir": "\(folder)/work"]
+            return try Overlay(layers: [lower], writable: writable).read {
+                rename("\($0)/old", "\($0)/new") == 0
+            }
+        }
+        let isSeen =
+            try? isRenamed()
+            && Overlay(layers: [upper, lower]).read { Files.exists("\($0)/new/inner") }
+        return isSeen == true
+    }
+
+    /// Keeps the overlay while `body` uses its path.
+    func read<Value>(_ body: (String) throws -> Value) rethrows -> Value {
+        try withExtendedLifetime(self) { try body(path) }
+    }
+}

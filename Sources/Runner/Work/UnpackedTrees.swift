@@ -1,0 +1,244 @@
+import Foundation
+import Glibc
+import Model
+
+/// Keeps the trees that tasks have mounted, so that each is unpacked once.
+///
+/// A tree is built in the trash and renamed into place, so a killed daemon leaves none that is half
+/// there. Nothing is synced; instead each boot of the machine has a folder of its own. Which trees are in
+/// use is recorded in the tasks' folders, and so outlasts the daemon and ends with the folder.
+final class UnpackedTrees: @unchecked Sendable {
+    /// What is known of one tree.
+    struct Record: Codable {
+        /// The tree over which this one lies, if it holds only the difference.
+        var base: String?
+        /// The disk space of its own folder.
+        var sizeBytes: UInt64 = 0
+        /// Who owns the files, as `UID:GID`.
+        var owner: String
+        /// `TreeListing.sample`; empty if no other tree may lie over it.
+        var sample: [UInt64: UInt64] = [:]
+    }
+
+    /// How many trees are kept.
+    static let countMax = 2_048
+    /// How many layers a tree may have.
+    static let depthMax = 8
+    /// A tree that no task has used for this long is removed.
+    private static let idleTimeMax: TimeInterval = 7 * 86_400
+    /// A smaller layer is written again for the next version, which keeps stacks low.
+    private static let lastingLayerSizeBytesMin: UInt64 = 8 << 20
+
+    private let dataDirectory: String
+    private let directory: String
+    private let trash: String
+    private let queue = DispatchQueue(label: "magpie.unpacked")
+    /// Held while trees are deleted, so that a second caller sees the space that the first has made.
+    private let deleting = NSLock()
+    /// Guards the rest; signaled when an unpacking ends.
+    private let condition = NSCondition()
+    private var trees: [String: (record: Record, usedAt: Date)] = [:]
+    private var unpacking: Set<String> = []
+    private var counts: UnpackedUsage
+    private var isYielding = false
+
+    /// Where a data directory has the trees.
+    static func directory(in dataDirectory: String) -> String { "\(dataDirectory)/unpacked" }
+
+    /// Finds the trees of earlier daemons; a `nil` budget is a quarter of the file system.
+    init(dataDirectory: String, budgetBytes: UInt64?) {
+        let top = UnpackedTrees.directory(in: dataDirectory)
+        self.dataDirectory = dataDirectory
+        directory = "\(top)/\(ImageCatalog.bootID)"
+        trash = "\(directory)/trash"
+        counts = UnpackedUsage(
+            budgetBytes: budgetBytes ?? BlobSpace.usualBudgetBytes(in: dataDirectory))
+        var stale = Files.names(in: top).map { "\(top)/\($0)" }.filter { [directory] in
+            $0 != directory
+        }
+        stale += Files.names(in: trash).map { [trash] in "\(trash)/\($0)" }
+        for key in Files.names(in: directory) where key != "trash" {
+            let path = "\(directory)/\(key)/record"
+            guard let bytes = Files.read(path), let written = Files.written(path),
+                let record = try? JSONDecoder().decode(Record.self, from: Data(bytes))
+            else {
+                // Not later, when the name may belong to a new tree.
+                Files.remove("\(directory)/\(key)")
+                continue
+            }
+            trees[key] = (record, Date(timeIntervalSince1970: Double(written.milliseconds) / 1e3))
+        }
+        queue.async { [stale] in stale.forEach(Files.remove) }
+    }
+
+    // MARK: Using trees
+
+    /// The folders of a tree's layers, the top one first, kept for as long as `user` has its files.
+    ///
+    /// Each has the files in `root`. Blocks while the tree is unpacked, by this caller or another.
+    ///
+    /// - Parameters:
+    ///   - key: Names the tree's content and owner.
+    ///   - user: The folder of the task that mounts it.
+    ///   - checkCanceled: Throws to end a wait.
+    ///   - unpack: Fills a new folder.
+    /// - Returns: The folders.
+    /// - Throws: What the closures throw, and `RunnerError`.
+    func layers(
+        of key: String, for user: WorkFolder, checkCanceled: () throws -> Void,
+        unpack: (String) throws -> Record
+    ) throws -> [String] {
+        try user.recordUse(of: key)
+        let found: [String]? = try condition.withLock {
+            while unpacking.contains(key) {
+                try checkCanceled()
+                _ = condition.wait(until: Date(timeIntervalSinceNow: 0.1))
+            }
+            if let layers = use(key) {
+                counts.hitCount += 1
+                return layers
+            }
+            unpacking.insert(key)
+            return nil
+        }
+        if let found { return found }
+        let draft = scratchPath
+        defer {
+            Files.remove(draft)
+            condition.withLock {
+                unpacking.remove(key)
+                condition.broadcast()
+            }
+            queue.async { [weak self] in self?.tidy() }
+        }
+        try Files.makeDirectory(draft)
+        let record = try unpack(draft)
+        try Files.write(Array(try JSONEncoder().encode(record)), to: "\(draft)/record")
+        return try condition.withLock {
+            // What has lost a layer, or was damaged by hand.
+            Files.remove("\(directory)/\(key)")
+            guard rename(draft, "\(directory)/\(key)") == 0 else {
+                throw Files.failure("keep", draft)
+            }
+            trees[key] = (record, .now)
+            counts.missCount += 1
+            return use(key) ?? []
+        }
+    }
+
+    /// The trees that a new one may lie over, the likeliest first; they are kept as in `layers`.
+    func bases(for new: Record, user: WorkFolder) throws(RunnerError) -> [(
+        key: String, folder: String
+    )] {
+        condition.lock()
+        defer { condition.unlock() }
+        let shares = trees.compactMap { key, tree -> (weight: UInt64, usedAt: Date, key: String)? in
+            guard tree.record.owner == new.owner else { return nil }
+            let weight = new.sample.reduce(0) { $0 + (tree.record.sample[$1.key] ?? 0) }
+            return weight == 0 ? nil : (weight, tree.usedAt, key)
+        }
+        guard let closest = shares.max(by: <)?.key, let stack = stack(of: closest) else {
+            return []
+        }
+        let keys = stack.suffix(Self.depthMax - 1).filter {
+            $0 == stack.last || trees[$0]?.record.sizeBytes ?? 0 >= Self.lastingLayerSizeBytesMin
+        }
+        if let top = keys.first { try user.recordUse(of: top) }
+        return keys.map { ($0, "\(directory)/\($0)") }
+    }
+
+    /// A name for a new folder on the trees' file system, which the caller removes.
+    var scratchPath: String { "\(trash)/\(UInt64.random(in: 0 ... .max))" }
+
+    var usage: UnpackedUsage {
+        condition.withLock {
+            var usage = counts
+            usage.count = trees.count
+            usage.sizeBytes = trees.values.reduce(0) { $0 + $1.record.sizeBytes }
+            return usage
+        }
+    }
+
+    /// A tree's key and those of the trees below it; `nil` unless all are there.
+    private func stack(of key: String) -> [String]? {
+        let keys = Array(
+            sequence(first: key) { [trees] in trees[$0]?.record.base }.prefix(Self.depthMax))
+        return keys.allSatisfy { trees[$0] != nil } ? keys : nil
+    }
+
+    private func use(_ key: String) -> [String]? {
+        guard let keys = stack(of: key),
+            keys.allSatisfy({ Files.exists("\(directory)/\($0)/root") })
+        else { return nil }
+        return keys.map { key in
+            trees[key]?.usedAt = .now
+            utimes("\(directory)/\(key)/record", nil)
+            return "\(directory)/\(key)"
+        }
+    }
+
+    // MARK: Removing trees
+
+    /// Removes unused trees, the least recently used first, while `isNeeded`; blocks.
+    func evict(while isNeeded: () -> Bool) {
+        deleting.withLock {
+            while isNeeded(), evictOne(usedBefore: .distantFuture) {}
+        }
+    }
+
+    /// Begins to remove trees if the disk is short of space; returns whether that is under way.
+    func yieldSpace() -> Bool {
+        guard isDiskShort else { return false }
+        return condition.withLock {
+            guard !isYielding, oldestUnused(usedBefore: .distantFuture) != nil else {
+                return isYielding
+            }
+            isYielding = true
+            queue.async { [self] in
+                evict { isDiskShort }
+                condition.withLock { isYielding = false }
+            }
+            return true
+        }
+    }
+
+    /// Enforces the bounds; blocks, and is to be called every few seconds.
+    func tidy() {
+        evict {
+            let usage = self.usage
+            return usage.count > 0
+                && (usage.sizeBytes > usage.budgetBytes || usage.count > Self.countMax
+                    || isDiskShort)
+        }
+        deleting.withLock {
+            while evictOne(usedBefore: Date(timeIntervalSinceNow: -Self.idleTimeMax)) {}
+        }
+    }
+
+    /// Trees go well before a task would be stopped for lack of space.
+    private var isDiskShort: Bool { DiskSpace(of: dataDirectory)?.isShort(margin: 2) == true }
+
+    private func evictOne(usedBefore limit: Date) -> Bool {
+        let path: String? = condition.withLock {
+            guard let key = oldestUnused(usedBefore: limit) else { return nil }
+            // Without its record it is no tree, even if the disk has no room for a new name.
+            let (path, away) = ("\(directory)/\(key)", scratchPath)
+            unlink("\(path)/record")
+            trees[key] = nil
+            counts.evictionCount += 1
+            if rename(path, away) != 0 { Files.remove(path) }
+            return away
+        }
+        path.map(Files.remove)
+        return path != nil
+    }
+
+    private func oldestUnused(usedBefore limit: Date) -> String? {
+        let old = trees.filter { $0.value.usedAt < limit }
+        guard !old.isEmpty else { return nil }
+        let needed = WorkFolders.treesInUse(in: dataDirectory)
+            .union(trees.values.compactMap(\.record.base))
+        return old.filter { !needed.contains($0.key) }.min { $0.value.usedAt < $1.value.usedAt }?
+            .key
+    }
+}

@@ -1,0 +1,18 @@
+/// How the cache of unpacked trees is doing.
+package struct UnpackedUsage: Sendable {
+    /// The disk space that the trees take.
+    package var sizeBytes: UInt64 = 0
+    /// The space that they may take while no task uses them.
+    package var budgetBytes: UInt64
+    /// How many trees there are.
+    package var count = 0
+    /// How often a task found a tree ready.
+    package var hitCount: UInt64 = 0
+    /// How many trees were unpacked.
+    package var missCount: UInt64 = 0
+    /// How many were removed.
+    package var evictionCount: UInt64 = 0
+
+    /// Describes an empty cache.
+    package init(budgetBytes: UInt64) { self.budgetBytes = budgetBytes }
+}
