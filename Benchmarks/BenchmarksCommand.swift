@@ -8,7 +8,8 @@ struct BenchmarksCommand: AsyncParsableCommand {
         subcommands: [
             ArraysBenchmark.self, ClaimsBenchmark.self, ClusterBenchmark.self,
             ContainersBenchmark.self,
-            CoreBenchmark.self, FilesBenchmark.self, IdleBenchmark.self, MembershipBenchmark.self,
+            CoreBenchmark.self, FilesBenchmark.self, IdleBenchmark.self, InputsBenchmark.self,
+            MembershipBenchmark.self,
             QueueBenchmark.self, StreamsBenchmark.self, TableBenchmark.self,
         ])
 }

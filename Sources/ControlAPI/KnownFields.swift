@@ -58,7 +58,10 @@ extension SubmitRequest: KnownFields {
 extension SpecView: KnownFields {
     /// Those with fields of their own.
     package static var parts: [String: any KnownFields.Type] {
-        ["terminal": TerminalView.self, "files": FilesView.self, "array": ArrayView.self]
+        [
+            "terminal": TerminalView.self, "files": FilesView.self, "software": SoftwareView.self,
+            "array": ArrayView.self,
+        ]
     }
     /// Those that are lists of objects.
     package static var lists: [String: any KnownFields.Type] {
@@ -83,7 +86,7 @@ extension SignalRequest: KnownFields {
 
 extension BlobList: KnownFields {
     /// The names of its fields.
-    package static var fieldNames: Set<String> { ["digests"] }
+    package static var fieldNames: Set<String> { ["digests", "software"] }
 }
 
 extension TreeCopyRequest: KnownFields {

@@ -49,7 +49,7 @@ import Testing
     /// Types that could be read, and never are, or from files of this node or user alone.
     private static let onlyWritten: Set<String> = [
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
-        "APITokenStore", "DeviceRecord",
+        "APITokenStore", "DeviceRecord", "UnpackedTrees.Record",
         // The client's own description of its options.
         "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",
         "UnknownOption.Name",
@@ -64,10 +64,12 @@ import Testing
         "Client/ClusterEvents": "EventGap.self",
         "Client/Connection": "SubmitReply.self",
         "Client/EventsCommand": "ControlAPI.EventLines",
+        "Client/InstallRecords": "",
         "Client/Login": "",
         "Client/StoredCredentials": "",
         "Client/UnknownOption": "",
         "FileTrees/DownloadLedger": "",
+        "Runner/UnpackedTrees": "",
         "Cluster/ImageMessage": "Cluster.ImageMessage",
         "Cluster/AttemptRow": "AttemptRow.self",
         "Cluster/ResultPage": "ResultPage.self",
@@ -122,7 +124,7 @@ import Testing
             let words = line.split(separator: " ").map(String.init)
             guard
                 let place = words.firstIndex(where: {
-                    ["struct", "extension", "enum"].contains($0)
+                    ["struct", "class", "extension", "enum"].contains($0)
                 }),
                 place < 2, words.count > place + 1
             else { continue }

@@ -66,9 +66,10 @@ import Testing
         let views = specs.map { SpecView($0) }
         let (plainSpec, plainView) = (TaskSpec(command: []), SpecView(command: []))
         let setByNodes = ["account", "retried", "scheduleRole", "submitter", "unknownFields"]
-        #expect(unset(in: specs, plainSpec) == setByNodes)
+        // A shown task lacks the digests of its software, so `SoftwareUploadTests` has that sample.
+        #expect(unset(in: specs, plainSpec) == (setByNodes + ["software"]).sorted())
         #expect(unset(in: specs.map(\.options), plainSpec.options) == [])
-        #expect(unset(in: views, plainView) == [])
+        #expect(unset(in: views, plainView) == ["software"])
         #expect(unset(in: views.map(\.container), plainView.container) == [])
     }
 

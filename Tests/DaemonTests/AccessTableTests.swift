@@ -238,7 +238,9 @@ import TreeFixtures
                 try await team.ask("bob", "GET /v1/blobs/\(hers.data)?tree=\(his.tree)").status
                     == 404)
             #expect(try await team.ask("bob", "POST /v1/trees", hers.json).status == 409)
-            for fields in [inputs, imports, #""array":{"indices":"1","entries":\#(hers.json)}"#] {
+            let entries = #""array":{"indices":"1","entries":\#(hers.json)}"#
+            let software = #""software":{"folders":[{"path":"/a","tree":\#(hers.json)}]}"#
+            for fields in [inputs, imports, entries, software] {
                 #expect(try await team.submit("bob", fields).status == 403, "\(fields)")
             }
             #expect(try await team.submit("alice", imports).status == 201)

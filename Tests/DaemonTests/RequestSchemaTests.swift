@@ -42,6 +42,9 @@ import Testing
         "grace_seconds":% | 0 86400 | -0.1 86401
         "files":% | {} {"inputs":null} | {"x":1} {"program":"a"} {"inputs":{"size_bytes":0,"entries":0}}
         "files":{"download":%} | ["..a"] ["<4096*a>"] [<1024,"a">] | [""] ["/a"] ["a/.."] ["\u0000"] ["<4097*a>"] [<1025,"a">]
+        "software":% | null | {} {"folders":[]} {"folders":[{"path":"/a","tree":{"size_bytes":0,"entries":0}}]}
+        "software":{"folders":[{TREE,"path":%}]} | "/a" "/work/.venv" "/usr/a" "/process" "/<4095*a>" | "" "a" "/" "/work" "/usr" "/proc" "/dev/a" "/a/" "/a//b" "/a/.." "/./a" "/\u0000" "/<4096*a>" "/a","x":1
+        "software":{"folders":[{TREE,"path":"/a"}],%} | "links":[{"path":"/b","target":"/work"}] "search_path":[<64,"/a">] "system_files":null "architecture":"<64*x>" | "links":[{"path":"/tmp","target":"/a"}] "links":[{"path":"/b","target":"a"}] "search_path":["/a:b"] "system_files":[<65,"/a">] "architecture":"" "architecture":"<65*x>" "x":1
         "array":{"indices":%} | "0" "1-9:2,,4%16384" "4294967295" | "" "a" "1:2" "1-2:0" "1%0" "1%16385" "4294967296"
         "array":{"indices":"1",%} | "chunk":1024 "max_parallel":16384 "max_failures":10000 "chunk":null | "chunk":0 "chunk":1025 "max_parallel":16385 "max_failures":10001 "x":1 "entries":{"size_bytes":1,"entries":1}
         "array":{"indices":"1"},% | "stdin":false | "stdin":true "restart":"always" "terminal":{"rows":1,"columns":1}
@@ -88,7 +91,7 @@ import Testing
         POST /v1/images/pull %
         % | | {} {"reference":"A"} {"reference":"a","name":"A"}
         POST /v1/blobs/missing {"digests":%}
-        % | [] ["sha256:<64*a>"] | ["sha256:<64*A>"]
+        % | [] ["sha256:<64*a>"] [],"software":true [],"software":null | ["sha256:<64*A>"] [],"software":1
         POST /v1/trees {"digest":%}
         % | | "x","size_bytes":0,"entries":0 "sha256:<64*a>","size_bytes":-1,"entries":0
         GET /v1/tasks
@@ -124,7 +127,10 @@ import Testing
             let schemas = try JSONSchema()
             let task = try await api.submit().value(SubmitReply.self).task.id
             var route: [String] = []
-            for line in Self.table.replacing("TASK", with: task).split(separator: "\n") {
+            let digest = "sha256:" + String(repeating: "a", count: 64)
+            let tree = #""tree":{"digest":"\#(digest)","size_bytes":0,"entries":1}"#
+            let table = Self.table.replacing("TASK", with: task).replacing("TREE", with: tree)
+            for line in table.split(separator: "\n") {
                 let cells = line.split(separator: "|").map {
                     $0.split(separator: " ").map(String.init)
                 }

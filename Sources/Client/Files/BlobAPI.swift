@@ -22,12 +22,21 @@ struct BlobAPI: Sendable {
     /// Checks that the node is there and can store files.
     func checkSupport() async throws {
         do {
-            _ = try await askMissing([])
+            try await probe(software: nil)
         } catch let error as ServerError where [404, 405].contains(error.status) {
             throw InvalidInput(connection.upgradeAdvice(for: "transfer files"))
-        } catch let error where Self.isPassing(error) && (error as? Unreachable)?.isRefused != true
-        {
-            _ = try await repeating { try await askMissing([]) }
+        }
+    }
+
+    /// Why the cluster cannot run tasks with installed folders; `nil` if it can.
+    func softwareRefusal() async throws -> String? {
+        do {
+            try await probe(software: true)
+            return nil
+        } catch let error as ServerError where [400, 404, 405].contains(error.status) {
+            return connection.upgradeAdvice(for: "mount installed folders")
+        } catch let error as ServerError where error.status == 409 {
+            return error.message
         }
     }
 
@@ -97,9 +106,20 @@ struct BlobAPI: Sendable {
         }
     }
 
-    private func askMissing(_ digests: [String]) async throws -> BlobList {
+    /// Asks about no blobs; does not wait for a node at whose address nobody listens.
+    private func probe(software: Bool?) async throws {
+        do {
+            _ = try await askMissing([], software: software)
+        } catch let error where Self.isPassing(error) && (error as? Unreachable)?.isRefused != true
+        {
+            _ = try await repeating { try await askMissing([], software: software) }
+        }
+    }
+
+    private func askMissing(_ digests: [String], software: Bool? = nil) async throws -> BlobList {
         try await connection.ask(
-            .POST, APIPaths.missingBlobs, BlobList(digests: digests), as: BlobList.self,
+            .POST, APIPaths.missingBlobs, BlobList(digests: digests, software: software),
+            as: BlobList.self,
             timeout: digests.isEmpty ? Connection.answerWait : BlobAPI.blobWait)
     }
 

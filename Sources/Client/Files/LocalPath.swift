@@ -1,4 +1,5 @@
 import ControlAPI
+import Foundation
 import Glibc
 
 /// A path on this machine, as the user wrote it.
@@ -48,4 +49,37 @@ struct LocalPath {
 
     /// The parts between its slashes, except empty ones and `.`.
     var names: [String] { text.fields(separatedBy: "/").filter { !$0.isEmpty && $0 != "." } }
+
+    /// An absolute path without `.` and extra slashes.
+    var normalized: String { "/" + names.joined(separator: "/") }
+
+    /// An absolute path without its last name.
+    var parent: LocalPath { LocalPath("/" + names.dropLast().joined(separator: "/")) }
+
+    /// The rest of a path that lies in `folder`.
+    func below(_ folder: String) -> String {
+        names.dropFirst(LocalPath(folder).names.count).joined(separator: "/")
+    }
+
+    /// Where it points, if it is a link.
+    var linkTarget: String? { try? FileManager.default.destinationOfSymbolicLink(atPath: path) }
+
+    /// The paths in a folder, in order; none if it cannot be read.
+    var entries: [String] {
+        let names = (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
+        return names.sorted().map { "\(path)/\($0)" }
+    }
+
+    /// The lines of a small file; none if it cannot be read.
+    var lines: [String] {
+        String(decoding: content() ?? [], as: UTF8.self).split(whereSeparator: \.isNewline)
+            .map(String.init)
+    }
+
+    /// The first bytes of a regular file.
+    func content(sizeBytesMax: Int = 1 << 20) -> [UInt8]? {
+        guard type == S_IFREG, let file = FileHandle(forReadingAtPath: path) else { return nil }
+        defer { try? file.close() }
+        return (try? file.read(upToCount: sizeBytesMax)).map { Array($0) }
+    }
 }

@@ -3,32 +3,27 @@ import FileTrees
 import Model
 import Synchronization
 
-/// Packs local files, stores them on a node as a tree, and waits for its copies on other nodes.
+/// Packs local files, and stores them on a node as a tree.
 struct TreeUpload: Sendable {
     let api: BlobAPI
     let sources: [PackSource]
     let cache: UploadCache?
-    /// How many nodes must store the tree, as in the submission.
-    let ack: String?
-    let notices: UploadNotices
+    /// What the progress bar says.
+    var label = "uploading"
+    /// The time that every folder gets instead of its own.
+    var folderNanoseconds: Int64?
 
     /// How long packing runs before a second walk adds up the total; quick uploads are spared it.
     private static let measureDelay: Duration = .milliseconds(LiveLine.isAvailable ? 300 : 3_000)
 
-    /// Uploads.
-    ///
-    /// - Returns: The tree; `nil` if it has no entries.
-    func run() async throws -> FileTree? {
-        let tree: FileTree
+    /// Uploads; a tree without entries is not stored.
+    func store() async throws -> PackResult {
         do {
-            tree = try await store(reportsSkipped: true)
+            return try await attempt()
         } catch let error as ServerError where error.status == 409 {
             // The node has removed blobs since it said that it had them.
-            tree = try await store(reportsSkipped: false)
+            return try await attempt()
         }
-        guard tree.entryCount > 0 else { return nil }
-        try await Self.copy(tree, ack: ack, api)
-        return tree
     }
 
     /// Uploads the entries of an array.
@@ -45,15 +40,16 @@ struct TreeUpload: Sendable {
         return tree
     }
 
-    private static func copy(_ tree: FileTree, ack: String?, _ api: BlobAPI) async throws {
+    /// Waits for a stored tree's copies on as many nodes as `ack` asks.
+    static func copy(_ tree: FileTree, ack: String?, _ api: BlobAPI) async throws {
         // How many bytes the other nodes lack is not known.
         let bar = ProgressBar("copying to other nodes")
         defer { bar.finish() }
         try await api.copy(tree.digest, ack: ack) { bar.update(doneBytes: $0) }
     }
 
-    private func store(reportsSkipped: Bool) async throws -> FileTree {
-        let bar = ProgressBar("uploading")
+    private func attempt() async throws -> PackResult {
+        let bar = ProgressBar(label)
         defer { bar.finish() }
         let cached = cache?.blobs() ?? []
         let present = Set(cached).subtracting(try await api.missing(of: cached))
@@ -63,21 +59,23 @@ struct TreeUpload: Sendable {
             measuring.cancel()
             uploader.fail(CancellationError())
         }
-        let result = try await onThread {
-            var options = PackOptions()
-            options.cache = cache
-            options.presentBlobs = present
-            options.auditsLinks = true
-            options.progress = { bar.update(doneBytes: $0.sizeBytes) }
-            let result = try TreePacker.pack(sources, into: uploader, options: options)
-            try uploader.finish()
-            return result
-        }
-        if reportsSkipped {
-            for line in notices.lines(about: result) { Output.error("client: \(line)") }
+        let result = try await withTaskCancellationHandler {
+            try await onThread {
+                var options = PackOptions()
+                options.cache = cache
+                options.presentBlobs = present
+                options.auditsLinks = true
+                options.folderNanoseconds = folderNanoseconds
+                options.progress = { bar.update(doneBytes: $0.sizeBytes) }
+                let result = try TreePacker.pack(sources, into: uploader, options: options)
+                try uploader.finish()
+                return result
+            }
+        } onCancel: {
+            uploader.fail(CancellationError())
         }
         if result.tree.entryCount > 0 { try await api.store(result.tree) }
-        return result.tree
+        return result
     }
 
     /// Gives the bar its total, and ends an upload early that would exceed the limits.

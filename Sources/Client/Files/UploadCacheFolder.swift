@@ -5,7 +5,7 @@ import Glibc
 import Model
 
 /// What the client remembers of local files: a cache for each set of uploaded paths, what each recent
-/// task was sent, and what downloads wrote.
+/// task was sent, what downloads wrote, and the trees of installed folders.
 ///
 /// It only saves time and needless copies of old files, so every failure here means that there is none.
 struct UploadCacheFolder {
@@ -16,6 +16,7 @@ struct UploadCacheFolder {
     private let path: String
     private let sentPath: String
     private let ledgerPath: String
+    private let softwarePath: String
 
     /// Creates the folder if it is missing.
     init?(_ environment: [String: String] = ProcessInfo.processInfo.environment) {
@@ -23,16 +24,21 @@ struct UploadCacheFolder {
         guard let base = bases.compactMap({ $0 }).first(where: \.isAbsolutePath) else { return nil }
         path = "\(base)/magpie/uploads"
         (sentPath, ledgerPath) = ("\(base)/magpie/sent", "\(base)/magpie/downloads")
+        softwarePath = "\(base)/magpie/software"
         for folder in [base, "\(base)/magpie", path, sentPath, ledgerPath] { mkdir(folder, 0o700) }
         guard access(path, W_OK) == 0 else { return nil }
     }
 
     /// The cache for these sources.
     func cache(for sources: [PackSource]) -> UploadCache {
-        let key = sources.map {
-            "\(LocalPath($0.path).resolved ?? $0.path)\0\($0.destination)\0\($0.usesIgnoreRules)\0"
-        }
-        return UploadCache(path: "\(path)/\(BlobDigest(hashing: Array(key.joined().utf8)).hex)")
+        UploadCache(path: "\(path)/\(Self.name(for: sources))")
+    }
+
+    /// What is kept for the installed folder that has these sources; blocks while it is in use.
+    func softwareCache(for sources: [PackSource]) -> SoftwareCache? {
+        mkdir(softwarePath, 0o700)
+        defer { SoftwareCache.prune(in: softwarePath) }
+        return SoftwareCache(at: "\(softwarePath)/\(Self.name(for: sources))")
     }
 
     /// Records what was sent to a task, whose upload has just written this cache.
@@ -49,6 +55,13 @@ struct UploadCacheFolder {
     func prune() {
         prune(path)
         prune(sentPath)
+    }
+
+    private static func name(for sources: [PackSource]) -> String {
+        let key = sources.map {
+            "\(LocalPath($0.path).resolved ?? $0.path)\0\($0.destination)\0\($0.usesIgnoreRules)\0"
+        }
+        return BlobDigest(hashing: Array(key.joined().utf8)).hex
     }
 
     private func record(of task: String) -> UploadCache? {

@@ -13,6 +13,10 @@ struct UploadPlan: Sendable {
     ///
     /// Such a task must also be submitted when the upload is impossible.
     private(set) var fallbackProgram: String?
+    /// The installed folders, which are trees of their own.
+    let software: SoftwarePlan?
+    /// An environment that stays behind, though the command may need it.
+    var omittedEnvironment: String?
 
     /// Where a program goes whose name is taken by another upload.
     static let spareFolder = ".magpie-program"
@@ -25,8 +29,12 @@ struct UploadPlan: Sendable {
     /// Checks the flags against the files in `folder`; reads only ignore files and Git's own.
     ///
     /// - Throws: `InvalidInput` or `FileTreeError` for an upload that cannot work.
-    init(_ files: FileArguments, for spec: SpecView, in folder: String = ".") throws {
-        command = spec.command
+    init(
+        _ files: FileArguments, for spec: SpecView, beside software: SoftwarePlan? = nil,
+        in folder: String = "."
+    ) throws {
+        (command, self.software) = (spec.command, software)
+        if let program = software?.program { command[0] = program }
         if files.here {
             sources = [PackSource(path: folder, usesIgnoreRules: true)]
             sources[0].ignoreContext = IgnoreContext(
@@ -37,6 +45,7 @@ struct UploadPlan: Sendable {
             let source = try UploadSource.parse(word, in: folder)
             if !sources.contains(source) { sources.append(source) }
         }
+        for index in sources.indices { sources[index].omittedPaths = software?.takenPaths ?? [] }
         sources = try RepositoryUpload.completing(sources)
         if files.isGiven, !files.here,
             (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true
@@ -75,7 +84,8 @@ struct UploadPlan: Sendable {
         else { return }
         let script = LocalPath(word, in: folder)
         guard script.type == S_IFREG, let names = script.namesInsideFolder,
-            let path = try? TreePath(names.joined(separator: "/")), try occupant(of: path) == nil
+            let path = try? TreePath(names.joined(separator: "/")), try occupant(of: path) == nil,
+            software?.takenPaths.contains(where: { $0.contains(path) }) != true
         else { return }
         sources.append(PackSource(path: script.path, destination: path))
     }

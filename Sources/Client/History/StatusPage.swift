@@ -199,12 +199,19 @@ struct StatusPage {
         let canCopy =
             task.state == "running" || task.array != nil && task.started != nil
             || outputs?.files != nil && outputs?.lost != true
-        return [
-            ("Files sent", files.inputs.map(StatusPage.size)),
+        return [("Files sent", files.inputs.map(StatusPage.size))] + softwareFields + [
             ("Download", files.download?.map(RunLine.quoted).joined(separator: " ")),
             ("Outputs", outputsText),
             ("Copy with", canCopy ? command("cp", "\(shortID):", "results/") : nil),
         ] + (outputs?.notices ?? []).map { ("Notice", $0) }
+    }
+
+    private var softwareFields: [Field] {
+        guard let software = task.spec?.software else { return [] }
+        let needs = [software.architecture].compactMap { $0 } + (software.systemFiles ?? [])
+        return software.folders.map {
+            ("Also sent", "\(RunLine.quoted($0.path)), \(StatusPage.size($0.tree))")
+        } + [("Node needs", needs.map(RunLine.quoted).joined(separator: ", "))]
     }
 
     private var outputsText: String? {

@@ -5,7 +5,7 @@ import Synchronization
 
 /// Keeps one line up to date on standard error if that is a terminal; elsewhere it writes nothing.
 ///
-/// One such line is shown at a time.
+/// One such line is shown at a time: the first to appear, until it is finished.
 final class LiveLine: Sendable {
     /// How long work runs before its line appears: short work shows none.
     private static let delay: DispatchTimeInterval = .milliseconds(400)
@@ -16,6 +16,8 @@ final class LiveLine: Sendable {
     private struct Display {
         /// The text that is on the screen.
         var drawn: String?
+        /// The line whose turn it is.
+        weak var owner: LiveLine?
         /// Whether the cursor is behind output without a line end, which a redraw would erase.
         var isLineOpen = false
 
@@ -59,7 +61,11 @@ final class LiveLine: Sendable {
             guard let running = timer else { return }
             running.cancel()
             timer = nil
-            LiveLine.whileHidden {}
+            LiveLine.display.withLock { display in
+                guard display.owner === self else { return }
+                display.owner = nil
+                display.hide()
+            }
         }
     }
 
@@ -99,7 +105,11 @@ final class LiveLine: Sendable {
         let isKnown = ioctl(2, UInt(TIOCGWINSZ), &size) == 0 && size.ws_col > 0
         let text = text(isKnown ? Int(size.ws_col) : LiveLine.defaultColumns)
         timer.withLock { timer in
-            if timer != nil { LiveLine.display.withLock { $0.draw(text) } }
+            guard timer != nil else { return }
+            LiveLine.display.withLock { display in
+                display.owner = display.owner ?? self
+                if display.owner === self { display.draw(text) }
+            }
         }
     }
 }

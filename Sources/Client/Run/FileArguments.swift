@@ -26,14 +26,36 @@ struct FileArguments: ParsableArguments {
                 + "folder when the task ends. Quote the pattern. Repeatable.",
             valueName: "pattern"))
     var download: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Send an installed folder, such as a tool or an environment. The task sees it "
+                + "read-only at the same path, with its bin first on PATH. Repeatable.",
+            valueName: "dir"))
+    var with: [String] = []
+    @Flag(
+        help: ArgumentHelp(
+            "Send the active virtual or conda environment, or else .venv, with its Python and its "
+                + "editable installs. Automatic with --here if the command runs from an "
+                + "environment in the current folder."))
+    var withEnv = false
+    @Flag(help: "Do not send an environment automatically.")
+    var withoutEnv = false
 
-    /// Whether any of the flags was given.
-    var isGiven: Bool { here || !upload.isEmpty || !uploadFrom.isEmpty || !download.isEmpty }
+    /// Whether any of the flags was given that give the task a `/work`.
+    var isGiven: Bool {
+        here || !upload.isEmpty || !uploadFrom.isEmpty || !download.isEmpty || namesSoftware
+    }
+    /// Whether the user has asked for installed folders.
+    var namesSoftware: Bool { withEnv || !with.isEmpty }
     /// Whether an attached run copies the task's files to the current folder.
     var returnsFiles: Bool { here || !download.isEmpty }
 
     /// Sets what is known before the upload: that the task has files, and which of them it keeps.
     func read(into spec: inout SpecView) throws {
+        guard !(withEnv && withoutEnv) else {
+            throw ClientFailure(
+                run: "--with-env cannot be combined with --without-env; omit one of them")
+        }
         guard isGiven else { return }
         let patterns = download.map(FileArguments.relative)
         spec.files = FilesView(download: patterns.isEmpty ? nil : patterns)

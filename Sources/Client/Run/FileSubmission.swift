@@ -52,7 +52,19 @@ struct FileSubmission {
         do {
             try await reporting(code: 125) {
                 try await api.checkSupport()
-                let inputs = plan.sources.isEmpty ? nil : try await send(caches())
+                let caches = caches()
+                let notices = UploadNotices(for: plain.spec, beside: plan.software)
+                let folders = plan.software.map {
+                    SoftwareUpload(
+                        api: api, plan: $0, caches: caches, ack: plain.ack, notices: notices)
+                }
+                async let software = folders?.run()
+                let inputs = plan.sources.isEmpty ? nil : try await send(caches, notices)
+                request.spec.software = try await software
+                if let variables = plan.software?.variables, !variables.isEmpty {
+                    // The user's own come later, and so outrank these.
+                    request.spec.environment = variables + (plain.spec.environment ?? [])
+                }
                 request.spec.command = plan.command
                 request.spec.files = FilesView(
                     inputs: inputs.map { TreeView($0) }, download: plain.spec.files?.download,
@@ -88,21 +100,27 @@ struct FileSubmission {
         }
     }
 
-    /// Says why the program was not sent, if the task has failed for lack of it.
+    /// Says what was not sent, if the task may have failed for lack of it.
     func explanation(for task: TaskView) -> String? {
         guard let omission, OutcomeReason(task.reason).isProgramMissing(exitCode: task.exitCode)
-        else { return nil }
+        else {
+            return LeftBehind(environment: plan.omittedEnvironment, sources: plan.sources)
+                .hint(for: task)
+        }
         return "\(plan.command[0]) could not be sent along: \(omission)"
     }
 
-    private mutating func send(_ caches: UploadCacheFolder?) async throws -> FileTree? {
+    /// Uploads what `/work` holds; returns `nil` if that is nothing.
+    private mutating func send(_ caches: UploadCacheFolder?, _ notices: UploadNotices) async throws
+        -> FileTree?
+    {
         cache = caches?.cache(for: plan.sources)
         defer { caches?.prune() }
-        let upload = TreeUpload(
-            api: api, sources: plan.sources, cache: cache, ack: plain.ack,
-            notices: UploadNotices(for: plain.spec))
-        let tree = try await upload.run()
+        let result = try await TreeUpload(api: api, sources: plan.sources, cache: cache).store()
+        for line in notices.lines(about: result) { Output.error("client: \(line)") }
         if let cache, let id = plain.id { caches?.record(cache, for: id) }
-        return tree
+        guard result.tree.entryCount > 0 else { return nil }
+        try await TreeUpload.copy(result.tree, ack: plain.ack, api)
+        return result.tree
     }
 }

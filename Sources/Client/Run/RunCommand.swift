@@ -19,6 +19,9 @@ struct RunCommand: AsyncParsableCommand {
             failed; a local file that you changed meanwhile is kept. After --detach, get them \
             with 'client cp'.
 
+            With --with or --with-env, installed folders such as a Python environment go along. \
+            They are sent once, and nothing is installed on the nodes.
+
             With --array or --each-line the command runs many times, as the members of one array. \
             Each member's output is printed whole when its chunk has ended. The exit code is 1 if \
             any member failed, and the first Ctrl-C cancels the array.
@@ -32,6 +35,7 @@ struct RunCommand: AsyncParsableCommand {
               client run echo hello
               client run ./job.sh --fast
               client run --here make test
+              client run --here --with-env python train.py
               client run --upload data/ --download 'out/*.csv' ./train.py
               client run -d --name build --here --cpus 2 --memory 1G make -j2
               client run -d --at 22:00 ./backup.sh
@@ -107,17 +111,48 @@ struct RunCommand: AsyncParsableCommand {
         let entries = try array.readEntries(into: &spec)
         try Self.check(spec)
         if let hint = array.hint(for: spec.command) { Output.error("client: \(hint)") }
-        let plan = try UploadPlan(files, for: spec)
+        let api = BlobAPI(connection: connection)
+        let choice = try SoftwareChoice(
+            files, for: spec, in: LocalPath(".").resolved ?? "/",
+            variables: ProcessInfo.processInfo.environment)
+        let software = try await software(for: choice, command: spec.command, api)
+        var plan = try UploadPlan(files, for: spec, beside: software)
+        plan.omittedEnvironment = choice.omitted
         if let image = task.image {
             try await ImagePull(connection: connection).prepare(image, pull ?? .missing)
         }
         // Before any file is read: files that change after the ID's time are not overwritten.
         let id = Self.newID()
         var submission = FileSubmission(
-            SubmitRequest(id: id, spec: spec, ack: ack), plan, files, entries: entries,
-            to: BlobAPI(connection: connection))
+            SubmitRequest(id: id, spec: spec, ack: ack), plan, files, entries: entries, to: api)
         try await submission.upload(caches: UploadCacheFolder())
         return (id, submission)
+    }
+
+    /// Plans the installed folders; an older cluster runs the task without one that nobody asked for.
+    func software(for choice: SoftwareChoice, command: [String], _ api: BlobAPI) async throws
+        -> SoftwarePlan?
+    {
+        guard let first = choice.folders.first else { return nil }
+        if let refusal = try await api.softwareRefusal() {
+            guard !files.namesSoftware else {
+                var failure = ClientFailure(refusal, code: 125)
+                failure.consequence = "no task was submitted"
+                throw failure
+            }
+            Output.error("client: the environment \(first) is not sent: \(refusal)")
+            return nil
+        }
+        do {
+            let plan = try SoftwarePlan(
+                choice, command: command, variables: ProcessInfo.processInfo.environment)
+            for warning in plan.warnings { Output.error("client: \(warning)") }
+            return plan
+        } catch let error as InvalidInput {
+            let way = files.namesSoftware ? "" : "; to run without it, add --without-env"
+            let folders = choice.folders.joined(separator: ", ")
+            throw ClientFailure(run: "cannot send \(folders): \(error.cause)\(way)")
+        }
     }
 
     /// The terminal at which the user sits, if the task is to have it.

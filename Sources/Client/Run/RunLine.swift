@@ -22,9 +22,10 @@ struct RunLine {
         }
         let dependencies = spec.dependencies ?? []
         if let files = spec.files {
-            words += RunLine.arguments(
-                for: files, hasImports: dependencies.contains { $0.upload != nil })
+            let isImplied = spec.software != nil || dependencies.contains { $0.upload != nil }
+            words += RunLine.arguments(for: files, isImplied: isImplied)
         }
+        if let software = spec.software { words += RunLine.arguments(for: software) }
         if let member {
             words += RunLine.arguments(
                 for: ArrayView(indices: "\(member.index)"), hasEntries: member.entry != nil)
@@ -40,14 +41,34 @@ struct RunLine {
     var text: String { words.map(RunLine.quoted).joined(separator: " ") }
 
     /// The local paths of an upload are not recorded, so a placeholder stands for them.
-    private static func arguments(for files: FilesView, hasImports: Bool) -> [String] {
+    private static func arguments(for files: FilesView, isImplied: Bool) -> [String] {
         // The command itself names a program that was sent along.
         guard files.program == nil else { return [] }
         let downloads = (files.download ?? []).flatMap {
             $0.hasPrefix("-") ? ["--download=\($0)"] : ["--download", $0]
         }
-        let hasUpload = files.inputs != nil || downloads.isEmpty && !hasImports
+        let hasUpload = files.inputs != nil || downloads.isEmpty && !isImplied
         return (hasUpload ? ["--upload", "<uploaded files>"] : []) + downloads
+    }
+
+    /// The folders that were named are on `PATH`, and bring the others along.
+    private static func arguments(for software: SoftwareView) -> [String] {
+        let links = software.links ?? []
+        let named = (software.searchPath ?? []).compactMap { directory in
+            let folder = directory.hasSuffix("/bin") ? LocalPath(directory).parent.path : directory
+            let isNamed = software.folders.contains {
+                $0.path == folder || directory != folder && folder.lies(in: $0.path)
+            }
+            return isNamed && folder != SoftwarePlan.uvPlace ? folder : nil
+        }
+        return named.flatMap { folder -> [String] in
+            // In /work, a link leads from the local path.
+            guard folder.lies(in: TaskFiles.directory),
+                let link = links.first(where: { folder.lies(in: $0.target) })
+            else { return ["--with", folder] }
+            let local = "\(link.path)/\(LocalPath(folder).below(link.target))"
+            return ["--with", LocalPath(local).normalized]
+        }
     }
 
     private static func arguments(for array: ArrayView, hasEntries: Bool) -> [String] {

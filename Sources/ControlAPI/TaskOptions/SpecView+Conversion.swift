@@ -4,7 +4,7 @@ extension SpecView {
     /// Shows a spec, including the defaults that apply to it.
     ///
     /// `spec()` restores the same spec, except for the digest that its image name was resolved to.
-    /// It fails for a task with inputs or entries, whose digests are not shown.
+    /// It fails for a task with inputs, software or entries, whose digests are not shown.
     package init(_ spec: TaskSpec) {
         self.init(command: spec.command)
         for option in TaskOption.all { option.show(spec, &self) }
@@ -23,7 +23,9 @@ extension SpecView {
         try checkCombinations(in: spec)
         try checkCounts(in: spec)
         if spec.array != nil { try SpecView.checkArray(spec) }
-        if spec.files == nil, spec.dependencies.contains(where: { $0.upload != nil }) {
+        if spec.files == nil,
+            spec.software != nil || spec.dependencies.contains(where: { $0.upload != nil })
+        {
             spec.files = TaskFiles(inputs: nil)
         }
         spec.unnamedLimits = []
@@ -55,6 +57,11 @@ extension SpecView {
         if container.entrypoint != nil, image == nil {
             throw InvalidInput(
                 field: "entrypoint", "requires an image; without one, specify the command instead")
+        }
+        if spec.software != nil, files?.program != nil {
+            throw InvalidInput(
+                field: "software",
+                "cannot be combined with files.program, which may run without /work; omit that")
         }
         if spec.options.hasUserNamespace, spec.options.network != .none {
             throw InvalidInput(

@@ -48,6 +48,8 @@ package struct SpecView: Hashable, Sendable {
     package var constraints: [String]?
     /// What the task finds in `/work`, and what is kept of that folder.
     package var files: FilesView?
+    /// The installed folders that travel with the task.
+    package var software: SoftwareView?
     /// The members and limits, if the task is an array.
     package var array: ArrayView?
     /// The tasks that must end first.
@@ -175,6 +177,10 @@ package struct SpecView: Hashable, Sendable {
                 + "(default: all new and changed files). 'program' names an input that runs only "
                 + "if the container lacks the command; if it has the command, the task has no "
                 + "files."),
+        TaskOption(
+            "software", nil, view: \.software, spec: \.software, type: .software,
+            help: "Mount installed folders, such as a Python environment, read-only at their own "
+                + "paths. The task also gets /work."),
         TaskOption(
             "array", nil, view: \.array, spec: \.array, type: .array,
             help: "Run the command once for each index. Each member gets MAGPIE_ARRAY_ID and "

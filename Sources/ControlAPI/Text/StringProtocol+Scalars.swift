@@ -21,4 +21,11 @@ extension StringProtocol {
 
     /// Whether it starts with `/`.
     package var isAbsolutePath: Bool { unicodeScalars.first == "/" }
+
+    /// Whether it is the path of `folder` or one below that; both must be normalised.
+    package func lies(in folder: String) -> Bool {
+        guard utf8.starts(with: folder.utf8) else { return false }
+        let next = utf8.dropFirst(folder.utf8.count).first
+        return next == nil || next == UInt8(ascii: "/") || folder == "/"
+    }
 }

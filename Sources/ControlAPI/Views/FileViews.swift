@@ -52,13 +52,16 @@ package struct OutputsView: Codable, Hashable, Sendable {
 package struct BlobList: Codable, Hashable, Sendable {
     /// Each is `sha256:` and 64 hexadecimal digits.
     package var digests: [String]
+    /// In a request: whether the upload is for `SpecView.software`, which older nodes refuse.
+    package var software: Bool?
 
     /// The most digests in one request.
     package static let countMax = 4_096
 
     /// Makes a list.
-    package init(digests: [String]) {
+    package init(digests: [String], software: Bool? = nil) {
         self.digests = digests
+        self.software = software
     }
 }
 

@@ -19,7 +19,13 @@ struct SubmissionRules: Sendable {
         var spec = requested
         spec.submitter = caller.name
         try caller.authorize(priority: spec.priority)
-        guard caller.isRestricted else { return spec }
+        if caller.isRestricted { try await restrict(&spec, for: caller) }
+        spec.sketches = try await driver.sketches(for: spec)
+        return spec
+    }
+
+    /// Applies the rules for the role user.
+    private func restrict(_ spec: inout TaskSpec, for caller: Caller) async throws {
         if let capability = Capabilities.forbidden(spec.options, allowed: []).first {
             throw AccessDenied.forbidden(
                 "the role user cannot add the capability \(capability), which reaches outside the "
@@ -28,7 +34,6 @@ struct SubmissionRules: Sendable {
         try await authorizeInputs(of: spec, for: caller)
         let usesHostFiles = !spec.volumes.isEmpty || spec.rootfs.directoryPath != nil
         spec.account = usesHostFiles ? try await account(of: caller, for: spec.options) : nil
-        return spec
     }
 
     /// The ID that a client chose for a new task, if it did.
@@ -52,7 +57,7 @@ struct SubmissionRules: Sendable {
     }
 
     private func authorizeInputs(of spec: TaskSpec, for caller: Caller) async throws {
-        for tree in [spec.files?.inputs, spec.array?.entries].compactMap({ $0?.digest }) {
+        for tree in spec.uploads.map(\.digest) {
             try await files.authorize(tree: tree, for: caller)
         }
         for dependency in spec.dependencies where dependency.upload != nil {

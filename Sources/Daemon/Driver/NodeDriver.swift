@@ -17,6 +17,7 @@ final class NodeDriver: @unchecked Sendable {
     private let loop: any EventLoop
     let transport: Transport
     private let runner: ContainerRunner?
+    private let hostRoot: HostRootView
     private let copies: LogCopyStore
     /// This node's images.
     let images: ImageService
@@ -56,6 +57,7 @@ final class NodeDriver: @unchecked Sendable {
         self.images = ImageService(store: images)
         blobs = BlobService(
             images: self.images, runner: runner, transport: transport, logger: logger)
+        hostRoot = HostRootView { try? runner?.prepareHostRoot() }
         changes = ChangeFeed(loop: loop)
         journal = NodeJournal(logger: backgroundLog.wrapping(logger))
         self.dataDirectory = dataDirectory
@@ -271,6 +273,8 @@ final class NodeDriver: @unchecked Sendable {
             keep(key)
         case .loadTimeZone(let name):
             Task { [self] in report(.timeZone(name, try? ZoneDatabase.system.rules(named: name))) }
+        case .checkSystemFiles(let paths):
+            Task { [self] in report(.systemFilesChecked(missing: await hostRoot.missing(paths))) }
         case .reply(let request, let reply):
             replies.removeValue(forKey: request)?.succeed(reply)
         case .observe(let observation):
@@ -395,6 +399,9 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     // MARK: The machine
+
+    /// How the cache of unpacked trees is doing; a node that runs no tasks has none.
+    var unpackedUsage: UnpackedUsage { runner?.unpackedUsage ?? UnpackedUsage(budgetBytes: 0) }
 
     private var pressure: MachinePressure {
         MachinePressure(

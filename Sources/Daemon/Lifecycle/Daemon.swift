@@ -187,6 +187,7 @@ enum Daemon {
             configuration.capacity = settings.capacity
             configuration.devices = devices
             configuration.logSizeBytesMax = settings.logSizeBytesMax
+            configuration.unpackedSizeBytesMax = settings.unpackedSizeBytesMax
             configuration.capabilitiesAllowed = settings.capabilitiesAllowed
             configuration.allowsHostNetwork = settings.allowsHostNetwork
             return try ContainerRunner(configuration: configuration, images: images)
@@ -275,6 +276,7 @@ enum Daemon {
         configuration.capacity.counts = runner?.inventory.counts ?? ResourceCounts()
         configuration.devices = runner?.inventory.devices ?? []
         configuration.labels = settings.labels
+        configuration.architecture = HostRootView.architecture
         configuration.profile = settings.profile
         configuration.policy = settings.policy
         if let retention = settings.retention {

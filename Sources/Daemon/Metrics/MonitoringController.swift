@@ -36,6 +36,7 @@ struct MonitoringController: Sendable {
                 "magpie_blob_received_bytes_total", "Bytes of blobs received, by source.",
                 [("source", source)], UInt64(bytes))
         }
+        driver.unpackedUsage.add(to: &text)
         if let space = DiskSpace(of: driver.dataDirectory) {
             text.gauge(
                 "magpie_disk_free_bytes", "Free space on the data directory's file system.",

@@ -140,9 +140,8 @@ struct ScheduleController: Sendable {
         let schedule = try await schedule(context.id)
         try context.caller.authorize(priority: schedule.spec.priority)
         // A node takes a submission in only with its inputs.
-        if let inputs = schedule.spec.files?.inputs, !schedule.isRemoved,
-            try await !trees.fetch(inputs.digest)
-        {
+        for tree in schedule.spec.uploads where !schedule.isRemoved {
+            guard try await !trees.fetch(tree.digest) else { continue }
             throw Refusal(
                 .conflict,
                 "no reachable node stores the input files of schedule "

@@ -210,6 +210,14 @@ struct DaemonOptionTable {
             quarter of the data directory's file system).
             """, parse: size(atLeast: filesSizeBytesMin, else: BadValue("must be at least 1M")))
 
+    let unpackedSizeBytesMax = DaemonOption<UInt64?>(
+        "unpacked-max", value: "size", default: nil,
+        help: """
+            Disk space limit for the cache of unpacked inputs and environments (default: a quarter \
+            of the data directory's file system). Those that tasks use always stay.
+            """
+    ) { try Quantities.bytes($0) }
+
     let defaultRegistry = DaemonOption<RegistryHost>(
         "default-registry", value: "host[:port]", default: .dockerHub,
         help: "Registry for short image names (default: docker.io)."

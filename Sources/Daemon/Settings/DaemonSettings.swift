@@ -39,6 +39,8 @@ struct DaemonSettings {
     var imageSizeBytesMax: UInt64
     /// How much the files and logs of tasks take on disk; `nil` for a quarter of the file system.
     var filesSizeBytesMax: UInt64?
+    /// The same for the cache of unpacked trees.
+    var unpackedSizeBytesMax: UInt64?
     /// The registry for image names that have none, or `docker.io`.
     var defaultRegistry: RegistryHost
     var logLevel: Logger.Level
@@ -98,6 +100,7 @@ struct DaemonSettings {
         logSizeBytesMax = try read(\.logSizeBytesMax)
         imageSizeBytesMax = try read(\.imageSizeBytesMax)
         filesSizeBytesMax = try read(\.filesSizeBytesMax)
+        unpackedSizeBytesMax = try read(\.unpackedSizeBytesMax)
         defaultRegistry = try read(\.defaultRegistry)
         capacity = try Resources(
             cpuMillis: UInt32((read(\.cores) * 1_000).rounded()), memoryBytes: read(\.memoryBytes))

@@ -120,7 +120,7 @@ struct DataDirectory: ~Copyable {
             "api.sock", apiCertificateName, "\(apiCertificateName).new", apiTokensName,
             "\(apiTokensName).new",
             "blobs", "host-rootfs", "images", "layers", "logs", "run", "log-copies", "lost+found",
-            "empty-logs", "unstored",
+            "empty-logs", "unstored", "unpacked",
             // Of earlier builds.
             "machine-boot", "machine-boot.new",
         ]

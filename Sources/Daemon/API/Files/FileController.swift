@@ -37,7 +37,10 @@ struct FileController: Sendable {
         }
         let digests = try list.digests.map { try BlobDigest($0, in: "digests") }
         // Every upload begins here, so nothing is sent for a task that would be refused.
-        if let refusal = try await driver.read({ $0.filesRefusal }) { throw refusal }
+        let refusal = try await driver.read {
+            list.software == true ? $0.softwareRefusal : $0.filesRefusal
+        }
+        if let refusal { throw refusal }
         // A user must not learn what others have stored.
         let usable = digests.filter { access.mayUse(blob: $0, context.caller) }
         let present = Set(usable).subtracting(await driver.blobs.store.missing(usable))

@@ -52,6 +52,7 @@ struct TaskRetry: Sendable {
     var trees: [(tree: BlobDigest, name: String)] {
         [(spec.files?.inputs, "input files"), (spec.array?.entries, "entries")]
             .compactMap { tree, name in tree.map { ($0.digest, name) } }
+            + (spec.software?.folders ?? []).map { ($0.tree.digest, "folder \($0.path)") }
     }
 
     /// Makes the files of an array's complete members a part of the retry's outputs.

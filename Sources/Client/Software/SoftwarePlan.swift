@@ -1,0 +1,156 @@
+import ControlAPI
+import FileTrees
+import Glibc
+import Model
+
+/// The installed folders that a task gets, and how its spec changes for them.
+struct SoftwarePlan: Sendable {
+    private(set) var folders: [SoftwareFolder] = []
+    /// All but the folders, whose trees are not known before the upload.
+    private(set) var software = TaskSoftware()
+    /// What activation sets, as `KEY=VALUE`.
+    private(set) var variables: [String] = []
+    /// The program's path in the container, if the command names one in the folders by a path.
+    private(set) var program: String?
+    /// What the task will lack.
+    private(set) var warnings: [String]
+
+    /// Where `uv` goes: its own folder, such as `~/.local/bin`, holds unrelated programs.
+    static let uvPlace = "/opt/magpie-uv"
+
+    /// Plans for a choice of at least one folder; reads only small files, and activates conda.
+    ///
+    /// - Throws: `InvalidInput` or `FileTreeError` for what cannot be sent.
+    init(_ choice: SoftwareChoice, command: [String], variables shell: [String: String]) throws {
+        let needs = try Self.needs(of: choice, variables: shell)
+        let layout = needs.layout
+        let rules = IgnoreContext(environment: shell) { Output.error("client: \($0)") }
+        let paths = needs.parts.map(\.path).distinct
+        let tops = paths.filter { path in !paths.contains { $0 != path && path.lies(in: $0) } }
+        folders = try tops.map {
+            try SoftwareFolder(
+                at: $0, place: layout.place(of: $0), parts: needs.parts, rules: rules)
+        }
+        software.links = layout.links(beside: tops)
+        software.searchPath = needs.searchPath.distinct.map(layout.place)
+        software.architecture = Self.architecture
+        software.systemFiles = (needs.systemFiles + layout.systemLinks(beside: tops)).distinct
+            .filter { file in
+                !tops.contains(where: file.lies(in:))
+            }
+        variables = needs.variables.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
+        warnings = needs.warnings
+        if layout.project != nil, !layout.linksProject { try relocateHooks(of: needs) }
+        if let uv = choice.uv, let environment = needs.environments.first {
+            try add(uv: uv, for: layout.place(of: environment.realPath), rules: rules)
+        }
+        if command.first?.utf8.contains(UInt8(ascii: "/")) == true,
+            let first = choice.command.programs.first
+        {
+            program = first == choice.uv ? "uv" : place(ofProgram: first, layout)
+        }
+        try check(against: choice.uploads)
+    }
+
+    /// The paths in `/work` that the folders and links take, so that no upload may have them.
+    var takenPaths: [TreePath] { places.compactMap { try? TreePath($0) } }
+
+    /// The software with the folders' trees.
+    func view(with trees: [FileTree]) -> SoftwareView {
+        var software = software
+        software.folders = zip(folders, trees).map { .init(path: $0.place, tree: $1) }
+        return SoftwareView(software)
+    }
+
+    private var places: [String] { folders.map(\.place) + software.links.map(\.path) }
+
+    private static var architecture: String {
+        var system = utsname()
+        uname(&system)
+        return withUnsafeBytes(of: system.machine) {
+            String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
+        }
+    }
+
+    private static func needs(of choice: SoftwareChoice, variables: [String: String]) throws
+        -> SoftwareNeeds
+    {
+        // Scripts name their environment by the path under which it was made.
+        let logicalFolder = variables["PWD"].flatMap { $0.isAbsolutePath ? $0 : nil }
+        let names =
+            choice.command.programs.map { LocalPath($0).parent.path }
+            + [logicalFolder, choice.project].compactMap { $0.map { "\($0)/.venv" } }
+            + [variables["VIRTUAL_ENV"]].compactMap { $0 }
+        func gather(project: String?) throws -> SoftwareNeeds {
+            try SoftwareNeeds(
+                of: choice.folders, names: names, project: project, home: variables["HOME"])
+        }
+        let needs = try gather(project: choice.project)
+        // A folder around the project has a copy of it, so that path cannot lead to /work.
+        let isEnclosed = needs.parts.contains { choice.project?.lies(in: $0.path) == true }
+        return isEnclosed ? try gather(project: nil) : needs
+    }
+
+    /// Points editable installs at `/work`, where no link can do that.
+    private mutating func relocateHooks(of needs: SoftwareNeeds) throws {
+        for hook in needs.environments.flatMap(\.importHooks) {
+            guard
+                let text = LocalPath(hook).content().flatMap({
+                    String(validating: $0, as: UTF8.self)
+                }),
+                case let relocated = needs.layout.relocating(text), relocated != text,
+                let index = folders.firstIndex(where: { hook.lies(in: $0.path) })
+            else { continue }
+            try folders[index].replace(hook, with: relocated)
+        }
+    }
+
+    private mutating func add(uv: String, for environment: String, rules: IgnoreContext) throws {
+        // The environment is read-only, and so may be the task's home.
+        variables += ["UV_NO_CACHE=1", "UV_NO_SYNC=1", "UV_PROJECT_ENVIRONMENT=\(environment)"]
+        guard let real = LocalPath(uv).resolved,
+            !software.searchPath.contains(where: { directory in
+                folders.contains { "\($0.path)/bin/uv" == real && "\($0.place)/bin" == directory }
+            })
+        else { return }
+        guard LocalPath(real).name == "uv",
+            LocalPath(real).content(sizeBytesMax: 2) != Array("#!".utf8)
+        else {
+            return warnings.append(
+                "\(uv) only starts the real uv, so it is not sent; put that one first on PATH")
+        }
+        folders.append(
+            try SoftwareFolder(
+                at: LocalPath(real).parent.path, place: Self.uvPlace, parts: [.init(path: real)],
+                rules: rules))
+        software.searchPath.append(Self.uvPlace)
+    }
+
+    /// The last name is not resolved: a link to Python must be started by its own path.
+    private func place(ofProgram path: String, _ layout: SoftwareLayout) -> String? {
+        guard let folder = LocalPath(path).parent.resolved, let name = LocalPath(path).name,
+            folders.contains(where: { $0.place != Self.uvPlace && folder.lies(in: $0.path) })
+        else { return nil }
+        // The task works on the project's copy in /work, also where a folder has another.
+        let isSource = folders.flatMap(\.sources).filter { folder.lies(in: $0.path) }
+            .allSatisfy(\.usesIgnoreRules)
+        return isSource ? nil : layout.place(of: "\(folder)/\(name)")
+    }
+
+    private func check(against uploads: [String]) throws(InvalidInput) {
+        for place in places {
+            guard let upload = uploads.first(where: { $0.lies(in: place) }) else { continue }
+            throw InvalidInput("\(place) is mounted read-only; omit the --upload to \(upload)")
+        }
+        let empty = FileTree(digest: BlobDigest(hashing: []), sizeBytes: 0, entryCount: 0)
+        _ = try view(with: folders.map { _ in empty }).software()
+    }
+}
+
+extension [String] {
+    /// The first of each, in order.
+    fileprivate var distinct: [String] {
+        var seen: Set<String> = []
+        return filter { seen.insert($0).inserted }
+    }
+}

@@ -1,0 +1,16 @@
+import Cluster
+import Model
+import Runner
+
+extension NodeDriver {
+    /// The sketches of a new task's large trees; a manifest is read only if no task has named its tree.
+    func sketches(for spec: TaskSpec) async throws -> [TreeSketch] {
+        var sketches: [TreeSketch] = []
+        for tree in spec.uploads where tree.sizeBytes >= TreeSketch.sizeBytesMin {
+            var sketch = try await read { $0.sketch(of: tree.digest) }
+            if sketch == nil { sketch = await blobs.store.sketch(of: tree.digest) }
+            if let sketch { sketches.append(sketch) }
+        }
+        return sketches
+    }
+}

@@ -1,0 +1,115 @@
+import ArgumentParser
+import ControlAPI
+import FileTrees
+import Foundation
+import Model
+import Synchronization
+import Testing
+
+@testable import Client
+
+/// Sending installed folders to a node that answers as the test says, and showing them.
+@Suite(.timeLimit(.minutes(2))) struct SoftwareUploadTests {
+    @Test(arguments: [400, 404, 409], [false, true])
+    func `an older cluster refuses named folders before the upload, and runs without the others`(
+        status: Int, isNamed: Bool
+    ) async throws {
+        let home = try FakeHome()
+        let run = try RunCommand.parse(
+            ["--here"] + (isNamed ? ["--with-env"] : []) + [".venv/bin/python"])
+        let choice = try SoftwareChoice(
+            run.files, for: try run.spec(), in: "\(home.path)/project", variables: [:])
+        try await FakeNode.run { _, _ in
+            try FakeNode.refusal(status, "conflict")
+        } _: { node, connection in
+            do {
+                let plan = try await run.software(
+                    for: choice, command: [], BlobAPI(connection: connection))
+                #expect(plan == nil && !isNamed)
+            } catch let failure as ClientFailure {
+                #expect(isNamed && failure.code == 125)
+                #expect(failure.message.contains(status == 409 ? "this node says" : "upgrade"))
+            }
+            #expect(node.requests.map { $0.body.contains(#""software":true"#) } == [true])
+        }
+    }
+
+    @Test
+    func `an unchanged folder costs two requests, and is sent again when the node has lost it`()
+        async throws
+    {
+        let home = try FakeHome()
+        // Counts its starts, and makes the folder for bytecode.
+        try home.write("base/bin/python3", "#!/bin/sh\necho >>~/starts; /bin/mkdir -p \"$7\"")
+        try home.write("base/conda-meta/history")
+        let plan = try home.software("--with ~/base true")
+        let caches = UploadCacheFolder(["HOME": home.path])
+        while try SourceSurvey(plan.folders[0].sources).fingerprint == nil { await Task.yield() }
+        let isLost = Mutex(false)
+        try await FakeNode.run { request, _ in
+            if request.path.hasSuffix("/copies") {
+                return .whole(200, "{\"bytes\":0,\"copies\":1}\n")
+            }
+            let isRefused = isLost.withLock { isLost in
+                defer { isLost = false }
+                return isLost
+            }
+            if isRefused { return try FakeNode.refusal(409, "conflict") }
+            return .whole(200, request.path == APIPaths.missingBlobs ? request.body : "{}")
+        } _: { node, connection in
+            let upload = SoftwareUpload(
+                api: BlobAPI(connection: connection), plan: plan, caches: caches, ack: nil,
+                notices: UploadNotices(for: SpecView(command: [])))
+            func starts() -> Int? { LocalPath("\(home.path)/starts").content()?.count }
+            let first = try await upload.run()
+            let count = node.requests.count
+            try home.write("base/bin/__pycache__/a.pyc")
+            #expect(try await upload.run() == first)
+            #expect(node.requests.count == count + 2 && starts() == 1)
+            isLost.withLock { $0 = true }
+            #expect(try await upload.run() == first)
+            #expect(node.requests[count...].contains { $0.path.hasPrefix("/v1/blobs/sha256") })
+            try home.write("base/conda-meta/history", "y")
+            #expect(try await upload.run() != first)
+        }
+    }
+
+    @Test(arguments: [SoftwareCache.countMax, SoftwareCache.countMax + 1])
+    func `only so many caches are kept`(count: Int) throws {
+        let folder = try ScratchFolder((0..<count).map { "\($0)/tree" })
+        SoftwareCache.prune(in: folder.path)
+        #expect(folder.files.count == SoftwareCache.countMax)
+    }
+
+    @Test func `status shows the folders without their digests, and the options that send them`()
+        throws
+    {
+        let home = try FakeHome()
+        try home.write("base/bin/python")
+        try home.write("tool/run")
+        try home.venv("project/.venv", on: "~/base/bin/python")
+        let plan = try home.software("--here --with-env --with ~/tool true")
+        let tree = FileTree(digest: BlobDigest(hashing: []), sizeBytes: 2_048, entryCount: 3)
+        var request = SpecView(command: ["true"])
+        request.software = plan.view(with: [tree, tree, tree])
+        let spec = try request.spec()
+        #expect(spec.files != nil)
+        #expect(try TaskSpec(decoding: spec.encoded) == spec)
+        var task = TaskView(id: "t", state: "queued", command: ["true"], submitted: "t")
+        task.spec = SpecView(spec)
+        #expect(try !FakeNode.text(task).contains("sha256"))
+        let lines = home.shown(StatusPage(task: task, now: .now).linesForPipe)
+        #expect(lines.contains("client run --with ~/project/.venv --with ~/tool true"))
+        let sent = lines.filter { $0.hasPrefix("Also sent:") && $0.hasSuffix("in 3 entries") }
+        #expect(sent.map { $0.split(separator: " ")[2] } == ["/work/.venv,", "~/base,", "~/tool,"])
+    }
+
+    @Test(arguments: [("/a", "/a"), ("/a", "/a/b"), ("/a/b", "/a"), ("/a", "/ab")])
+    func `no folder or link lies in another`(folder: String, link: String) {
+        var software = TaskSoftware()
+        let tree = FileTree(digest: BlobDigest(hashing: []), sizeBytes: 0, entryCount: 1)
+        software.folders = [.init(path: folder, tree: tree)]
+        software.links = [.init(path: link, target: "/work")]
+        #expect(((try? SoftwareView(software).software()) == software) == (link == "/ab"))
+    }
+}
