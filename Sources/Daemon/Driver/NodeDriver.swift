@@ -70,6 +70,13 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Life
 
+    /// Builds the root file system of tasks without an image in the background, and logs what it lacks.
+    func prepareHostRoot() {
+        DispatchQueue.global().async { [runner, logger] in
+            if let notice = runner?.describeHostRoot() { logger.info("\(notice)") }
+        }
+    }
+
     /// Brings the node to life; events flow from now on.
     func start(_ node: Node, store: DurableStore) async throws {
         let box = UnsafeTransfer(node)
@@ -95,9 +102,6 @@ final class NodeDriver: @unchecked Sendable {
             blobTask = Task { [self] in await blobs.run(report: report) }
         }.get()
         if let runner {
-            DispatchQueue.global().async { [logger] in
-                if let notice = runner.describeHostRoot() { logger.info("\(notice)") }
-            }
             let events = runner.events
             Task { [self] in
                 for await (id, event) in events {

@@ -55,6 +55,7 @@ struct ServerLifecycle: Sendable {
                 let signals = await Signals.caught([SIGTERM, SIGINT])
                 driver.onEnd(signals.end)
                 await announce(addresses.first.map { "\($0)" } ?? "unix:\(socket)")
+                driver.prepareHostRoot()
                 await signals.wait()
                 if let failure = await driver.failure() { throw failure }
             }
