@@ -88,7 +88,8 @@ struct InputsBenchmark: AsyncParsableCommand {
         try Self.sweep.write(toFile: "\(project)/sweep.py", atomically: false, encoding: .utf8)
         let shell = Shell(node: node, folder: folder, project: project, venv: venv)
         // One thread and two at a time on both sides; the daemon offers four cores.
-        let prelude = #"seq 20 >points; . "$VENV/bin/activate"; "#
+        // Python at home may keep its bytecode, as it does for most users.
+        let prelude = #"seq 20 >points; . "$VENV/bin/activate"; unset PYTHONDONTWRITEBYTECODE; "#
         let times = try await compare(
             [
                 prelude + "OMP_NUM_THREADS=1 xargs -P2 -n1 python sweep.py <points",
