@@ -65,7 +65,9 @@ import Testing
         let specs = try OptionSample.all.map(spec)
         let views = specs.map { SpecView($0) }
         let (plainSpec, plainView) = (TaskSpec(command: []), SpecView(command: []))
-        let setByNodes = ["account", "retried", "scheduleRole", "submitter", "unknownFields"]
+        let setByNodes = [
+            "account", "retried", "scheduleRole", "sketches", "submitter", "unknownFields",
+        ]
         // A shown task lacks the digests of its software, so `SoftwareUploadTests` has that sample.
         #expect(unset(in: specs, plainSpec) == (setByNodes + ["software"]).sorted())
         #expect(unset(in: specs.map(\.options), plainSpec.options) == [])

@@ -151,7 +151,8 @@ import TreeFixtures
     @Test func `every field about files is described, and nothing else`() throws {
         let tree = TreeView(digest: "d", sizeBytes: 1, entries: 1)
         let values: [String: any Encodable] = [
-            "Tree": tree, "BlobList": BlobList(digests: []), "Snapshot": SnapshotRequest(path: "p"),
+            "Tree": tree, "BlobList": BlobList(digests: [], software: true),
+            "Snapshot": SnapshotRequest(path: "p"),
             "Outputs": OutputsView(files: tree, log: tree, error: "e", lost: true, notices: []),
             "TreeCopy": TreeCopyRequest(ack: "2"),
             "TreeCopyProgress": TreeCopyProgress(bytes: 1, copies: 1, error: "e"),

@@ -78,15 +78,16 @@ import Testing
             }
             let atStart = try await Set(node.metrics().samples.keys)
 
-            // The wait begins at the start time.
+            // The wait begins at the start time, unless a slow client submits after that.
             let delayed = try await run("--at", "+1s", "true")
             _ = try await node.client("wait", delayed)
             let task = try await node.status(of: delayed)
-            let times = try [task.spec?.notBefore, task.attempts.first?.claimed].map {
+            let times = try [task.spec?.notBefore, task.attempts.first?.claimed, task.submitted].map
+            {
                 try Quantities.time($0 ?? "", now: WallTime(milliseconds: 0))
             }
             let waited = try await total("queue_wait_seconds_sum")
-            #expect(abs(waited - max((times[1] - times[0]).seconds, 0)) < 0.002)
+            #expect(abs(waited - max((times[1] - max(times[0], times[2])).seconds, 0)) < 0.002)
 
             // Two chunks, and two attempts of which only the first has waited.
             _ = try await node.client(

@@ -26,7 +26,7 @@ struct EnvironmentTests {
         before=$(find .venv ../library -printf '%p %C@\n')
         exits 0 client run --here --name first ./train.py
         holds out '6 /work/.venv'
-        [ -z "$(grep -v compiling "$OWN/errors")" ]
+        [ -z "$(grep -v -e compiling -e 'fetching or unpacking' "$OWN/errors")" ]
         [ "$(find .venv ../library -printf '%p %C@\n')" = "$before" ]
         client status first | grep 'Also sent: */work/.venv, '
         client run --here -e VIRTUAL_ENV=mine python train.py; holds out '6 mine'
