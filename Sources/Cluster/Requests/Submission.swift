@@ -131,6 +131,7 @@ extension TaskSpec {
         guard software == nil, schedule?.repeatsAfter == nil, due?.isRepeat != true else {
             return .release3
         }
+        guard !isPreemptible else { return .release3 }
         guard scheduleRole == nil, notBefore == nil else { return .schedules }
         guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
         return files == nil ? .initial : .files

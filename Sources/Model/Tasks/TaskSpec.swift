@@ -54,6 +54,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var account: UnixAccount?
     /// Tasks with a higher priority start first; within `priorities`.
     package var priority: Int32 = 0
+    /// Whether it may be stopped for a task that comes before it, and is then queued again.
+    package var isPreemptible = false
     /// It does not start before this time.
     package var notBefore: WallTime?
     /// What the record is to a schedule; `nil` for a task that has nothing to do with one.
@@ -95,6 +97,7 @@ package struct TaskSpec: Hashable, Sendable {
         .list(77, \.retried, of: .retriedArray, max: RetriedArray.countMax),
         .optional(78, \.software, .codable),
         .list(79, \.sketches, of: .sketch, max: TreeSketch.countMax),
+        .flag(84, \.isPreemptible),
     ]
 
     /// The longest name of a submitter, in bytes.
