@@ -180,6 +180,7 @@ package struct Node: Sendable {
         case .housekeeping: keepHouse(at: now, emit: emit)
         case .containersMeasured(let uses):
             queries.use.measured(uses, at: now)
+            queries.history.record(uses, at: clock.wall.time(at: now))
             guard !configuration.mutation.isOn(.ignoresMeasuredUse) else { break }
             scheduler.overuseMeasured(supervisor.overuse(in: uses))
         case .devicesChanged(let offer): devicesChanged(offer, at: now, emit: emit)
@@ -208,6 +209,10 @@ package struct Node: Sendable {
 
     private mutating func keepHouse(at now: Instant, emit: (NodeEffect) -> Void) {
         tickets.watch(at: now)
+        // Nothing is measured while nothing runs.
+        if supervisor.claims(where: { $0.phase == .running }).isEmpty {
+            queries.history.record([], at: clock.wall.time(at: now))
+        }
         perform(scheduler.systemFiles.recheck(), at: now, emit: emit)
         announceTroubles(at: now, emit: emit)
         if sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }

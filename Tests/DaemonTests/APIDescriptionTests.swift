@@ -152,7 +152,8 @@ import Testing
             "MemberEnd": MemberEndView(state: "s", exitCode: 0, reason: ""),
             "Dependency": DependencyView(task: "t", condition: "any", upload: ""),
             "DependencyStatus": DependencyStatusView(
-                task: "t", condition: "any", upload: "", state: "s", met: true),
+                task: "t", condition: "any", upload: "", state: "s", met: true, name: "n",
+                command: "c"),
             "UsageReport": UsageReport(since: "t", until: "t", oldestTask: "t", submitters: []),
             "SubmitterUsage": SubmitterUsage(submitter: "s"),
             "Retry": RetryRequest(id: "i", ack: "1"),

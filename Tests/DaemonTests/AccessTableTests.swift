@@ -37,7 +37,7 @@ import TreeFixtures
             "reader bob alice ci boss",
             [
                 "GET /", "GET /v1/overview", "GET /v1/history", "GET /v1/timeline",
-                "GET /v1/shares", "GET /v1/tasks/{id}/members",
+                "GET /v1/shares", "GET /v1/tasks/{id}/members", "GET /v1/nodes/{id}/history",
             ]
         ),
         ("reader alice ci boss", ["GET /v1/trees/{id}/entries", "GET /v1/trees/{id}/file"]),
@@ -46,6 +46,7 @@ import TreeFixtures
             [
                 "GET /v1/tasks/{id}/logs", "GET /v1/tasks/{id}/stats", "GET /v1/tasks/{id}/chunks",
                 "GET /v1/tasks/{id}/chunks/{numbers}/logs", "GET /v1/blobs/{id}",
+                "GET /v1/tasks/{id}/history",
             ]
         ),
         (

@@ -95,7 +95,8 @@ import Testing
                 try await api.task(id).dependencies,
                 [
                     DependencyStatusView(
-                        task: open, condition: "success", upload: nil, state: "queued", met: false)
+                        task: open, condition: "success", upload: nil, state: "queued", met: false,
+                        command: "sh -c i=$MAGPIE_ARRAY_INDEX; true")
                 ])
             try await api.expectRefusal(
                 .POST, APIPaths.task(array) + "/retry", body, 409, "different")

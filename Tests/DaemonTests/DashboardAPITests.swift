@@ -121,6 +121,40 @@ import TreeFixtures
         }
     }
 
+    @Test func `use over time is described, and a parent is named`() async throws {
+        try await TestAPI.run { api in
+            let name = try await api.ask(.GET, APIPaths.overview).value(OverviewView.self).node
+            let reply = try described(
+                await object("/v1/nodes/\(name)/history?range=6h", api), as: "UseHistory")
+            let series = try described((reply["series"] as? [Any])?.first, as: "UseSeries")
+            let sample = try described((series["samples"] as? [Any])?.first, as: "UseSample")
+            expectEqual(sample["memory"] as? Int, 0)
+
+            let parent = try await api.submit(script: "x") {
+                ($0.name, $0.array) = ("prepare", ArrayView(indices: "1-2"))
+            }
+            let id = try await api.submit(script: "y") {
+                $0.dependencies = [DependencyView(task: parent)]
+            }
+            let child = try await api.task(id)
+            expectEqual(child.dependencies?.map { [$0.name, $0.command] }, [["prepare", nil]])
+            expectEqual(child.waitsFor, "the task waits for task \(parent) (prepare) to succeed")
+            for waiting in [id, "\(parent)_1"] {
+                let none = try described(
+                    await object(APIPaths.task(waiting) + "/history", api), as: "UseHistory")
+                expectEqual((none["series"] as? [Any])?.count, 0)
+            }
+            let refused = [
+                (APIPaths.task(parent) + "/history", 409, "name a member"),
+                (APIPaths.task(id) + "/history?range=61d", 400, "up to 60d"),
+                ("/v1/nodes/nobody/history", 404, "no node nobody"),
+            ]
+            for (path, status, words) in refused {
+                try await api.expectRefusal(.GET, path, nil, status, words)
+            }
+        }
+    }
+
     @Test func `a tree is listed by folder, and its HTML is only ever a download`() async throws {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-tree-\(UUID())"
         try FileManager.default.createDirectory(
@@ -160,7 +194,8 @@ import TreeFixtures
             history.record(QueueLength(queued: second == 62 ? 9 : 1, running: 0), at: time(second))
         }
         let fine = history.view(ofLast: 960, at: time(3_600))
-        expectEqual([fine.intervalSeconds, fine.samples.count], [2, QueueHistory.samplesMax])
+        expectEqual(
+            [fine.intervalSeconds, fine.samples.count], [2, TimeSeries<QueueLength>.samplesMax])
         let coarse = history.view(ofLast: 3_600, at: time(3_600))
         expectEqual(coarse.samples.prefix(4).map(\.queued), [1, 1, 9, 1])
         history.record(QueueLength(queued: 5, running: 0), at: time(200))

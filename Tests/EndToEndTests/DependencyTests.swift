@@ -28,13 +28,13 @@ struct DependencyTests {
         FileScenario(
             "the parent's end decides, and the wait is explained",
             #"""
-            parent=$(client run -d sleep 600)
+            parent=$(client run -d --name prepare sleep 600)
             good=$(client run -d --after $parent true)
             rescue=$(client run -d --after-failure $parent true)
             client run --after-any $parent,$good echo cleaned >out 2>errors &
-            await grep -q "waits for task $parent to end, for task $good to end" errors
+            await grep -q "waits for task $parent (prepare) to end, for task $good to end" errors
             client why $good | grep $parent
-            client status $good | grep "^After: .*$parent must complete"
+            client status $good | grep "^After: .*$parent (prepare) must complete"
             await client kill -s KILL $parent
             wait $!
             holds out cleaned

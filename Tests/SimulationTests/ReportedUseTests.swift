@@ -12,5 +12,6 @@ import Testing
         }
         #expect(results.compactMap(\.violation?.message) == [])
         #expect(results.contains { $0.counts.useReadings > 0 })
+        #expect(results.contains { $0.counts.useSamples > 0 })
     }
 }

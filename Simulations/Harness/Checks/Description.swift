@@ -183,6 +183,7 @@ enum Description {
         case .submitted(let id, let copies): "submitted \(id), \(copies) copies"
         case .token: "token"
         case .nodeUse(let uses, _): "use of \(uses.count) nodes"
+        case .useHistory(let series): "history of \(series.samples.count) samples"
         case .refused(let refusal): "refused (\(refusal.code)): \(refusal.message)"
         case .accepted, .log, .usage, .call, .joined, .evicted, .imageCopies, .treeCopies,
             .treeHolders, .snapshot, .canceled, .drain:

@@ -196,6 +196,7 @@ package struct Trace {
         case .log: 42
         case .usage: 46
         case .nodeUse(let uses, _): UInt64(uses.count) << 8 | 99
+        case .useHistory(let series): UInt64(series.samples.count) << 8 | 82
         case .call: 47
         case .joined: 43
         case .token: 44

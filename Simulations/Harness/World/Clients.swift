@@ -107,6 +107,7 @@ struct Clients {
         case addSchedule(Int)
         case meddle
         case nodeUse
+        case useHistory(NodeID)
         case token(joiner: Int)
         case join
         case forget

@@ -42,6 +42,8 @@ package struct Counts: Sendable {
     package var starts = 0
     /// Readings of other nodes' measured use that were checked.
     package var useReadings = 0
+    /// Samples of other nodes' histories of use that were checked.
+    package var useSamples = 0
     /// Leases that ended before they were renewed.
     package var lapses = 0
     /// Minorities that stayed away while the rest had to go on.

@@ -136,6 +136,7 @@ extension World {
         case (.copyImage(let number), .imageCopies(let copies)):
             checkCopies(ofImage: number, copies, by: machine, asked: entry.asked)
         case (.nodeUse, .nodeUse(let uses, _)): checkReportedUse(uses, by: machine)
+        case (.useHistory(let node), .useHistory(let series)): check(series, of: node, by: machine)
         case (.recoverLock, .accepted): lockRecovered()
         case (.drain(isLocal: true), .drain(let report)): checkDurable(report, by: machine)
         case (.leave, .accepted): left(machine, asked: entry.asked)

@@ -20,6 +20,26 @@ extension World {
             return
         }
         ask(machine, .nodeUse, for: .nodeUse)
+        // Each node in turn, without a draw that would change the rest of the run.
+        let turn = Int(now / scenario.reportInterval.nanoseconds) % machines.count
+        guard let shown = machines[turn].node?.id else { return }
+        ask(machine, .useHistory(shown, UseQuery(container: nil)), for: .useHistory(shown))
+    }
+
+    /// A history is in order, and shows no more than its own node has ever measured.
+    func check(_ series: TimeSeries<Resources>, of node: NodeID, by machine: Machine) {
+        if node != machine.node?.id { counts.useSamples += series.samples.count }
+        let measured = reportedUse.measured[node] ?? []
+        let cpu = measured.map(\.cpuMillis).max() ?? 0
+        let memory = Set(measured.map(\.memoryBytes) + [0])
+        let isTrue = series.samples.allSatisfy {
+            $0.value.cpuMillis <= cpu && memory.contains($0.value.memoryBytes)
+        }
+        let isOrdered = zip(series.samples, series.samples.dropFirst()).allSatisfy {
+            $0.time < $1.time
+        }
+        guard !isTrue || !isOrdered else { return }
+        checker.fail("\(machine.name) reports a history that node \(node) never had", at: now)
     }
 
     /// A node is about to handle an event.

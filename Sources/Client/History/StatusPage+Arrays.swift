@@ -28,7 +28,8 @@ extension StatusPage {
         let shown = (all.filter { !$0.met } + all.filter(\.met))
             .prefix(isWide ? all.count : Self.dependenciesShownMax)
         let lines = shown.map { dependency in
-            var text = "\(dependency.task) must \(dependency.awaitedEnd)"
+            let name = dependency.name.map { " (\($0))" } ?? ""
+            var text = "\(dependency.task)\(name) must \(dependency.awaitedEnd)"
             if let path = dependency.upload {
                 text += " and gives \(path.isEmpty ? "its files" : path)"
             }

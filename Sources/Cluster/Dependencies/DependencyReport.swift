@@ -24,7 +24,8 @@ struct DependencyReport {
             let isMet = parent?.outcome.map { dependency.condition.isMet(by: $0.kind) }
             return DependencyStatus(
                 dependency: dependency, parentState: parent.map(arrays.state),
-                isMet: isMet ?? wasMet)
+                isMet: isMet ?? wasMet, parentName: parent?.spec.name,
+                parentCommand: parent?.spec.command)
         }
     }
 
@@ -66,14 +67,15 @@ struct DependencyReport {
 
     private func wait(for dependency: Dependency) -> String {
         let parent = table.record(dependency.parent)
-        if parent?.outcome != nil { return "for the results of array \(dependency.parent)" }
+        let name = "\(dependency.parent)" + (parent?.spec.name.map { " (\($0))" } ?? "")
+        if parent?.outcome != nil { return "for the results of array \(name)" }
         let verb =
             switch dependency.condition {
             case .success: "succeed"
             case .any: "end"
             case .failure: "fail"
             }
-        return "for task \(dependency.parent) to \(verb)"
+        return "for task \(name) to \(verb)"
             + (parent == nil ? " (not known on this node yet)" : "")
     }
 }

@@ -57,22 +57,13 @@ struct UsePoller: Sendable {
         return asked.map { .send(use: .query(sent: now), to: $0) } + [.reply(request, reply)]
     }
 
-    /// Takes in a peer's query or answer.
-    mutating func received(
-        _ bytes: [UInt8], from peer: NodeID, _ supervisor: ContainerSupervisor, at now: Instant
-    ) -> [Action] {
-        switch try? UseMessage(decoding: bytes) {
-        case nil: return [.drop("malformed payload")]
-        case .query(let sent)?:
-            return [.send(use: .answer(ownUse(supervisor, at: now), sent: sent), to: peer)]
-        case .answer(let use, let sent)?:
-            // A reading is as old as its query, so a late answer never passes for a recent one.
-            guard let known = peers[peer], sent <= known.asked,
-                sent > known.answered ?? Instant(nanoseconds: 0)
-            else { return [] }
-            peers[peer] = Peer(asked: known.asked, answered: sent, use: use)
-            return []
-        }
+    /// Takes in a peer's answer to the query that was sent then.
+    mutating func answered(_ use: Resources?, sent: Instant, by peer: NodeID) {
+        // A reading is as old as its query, so a late answer never passes for a recent one.
+        guard let known = peers[peer], sent <= known.asked,
+            sent > known.answered ?? Instant(nanoseconds: 0)
+        else { return }
+        peers[peer] = Peer(asked: known.asked, answered: sent, use: use)
     }
 
     private mutating func beginRound(among reachable: [NodeID], at now: Instant) -> [NodeID] {

@@ -10,6 +10,7 @@ struct TaskQueries: Sendable {
     enum Timer {
         case probe(MeasureID)
         case exec(CallQueryID)
+        case history(MeasureID)
     }
 
     /// A client's request for stats, or for a signal to be delivered; they share their IDs.
@@ -40,6 +41,9 @@ struct TaskQueries: Sendable {
     private var execs = QueryTable<CallQueryID, Exec>(countMax: execsMax)
     /// Asks whole nodes what their tasks use.
     var use: UsePoller
+    /// What this node's tasks have used over time.
+    var history = UseHistory()
+    private var historyRelay = HistoryRelay()
 
     init(node: NodeID) {
         self.node = node
@@ -47,7 +51,7 @@ struct TaskQueries: Sendable {
     }
 
     /// How many queries are in flight.
-    var count: Int { probes.count + execs.count }
+    var count: Int { probes.count + execs.count + historyRelay.count }
 
     // MARK: Clients
 
@@ -66,6 +70,17 @@ struct TaskQueries: Sendable {
             holder == node
             ? .emit(.measure(id, container)) : .send(.usageQuery(id, container), to: holder)
         return [timeout(id, at: now), ask]
+    }
+
+    /// Reads what a node's tasks have used over time.
+    mutating func useHistory(
+        of holder: NodeID, _ query: UseQuery, for request: RequestID, _ membership: Membership,
+        _ counter: inout QueryCounter, _ wall: WallClock, at now: Instant
+    ) throws(Refusal) -> [Action] {
+        guard holder == node else {
+            return try historyRelay.ask(holder, query, for: request, membership, &counter, at: now)
+        }
+        return [.reply(request, .useHistory(history.answer(query, at: wall.time(at: now))))]
     }
 
     /// Sends a signal to a task.
@@ -133,7 +148,7 @@ struct TaskQueries: Sendable {
     /// Takes in a peer's query or answer; other messages are ignored.
     mutating func received(
         _ message: PeerMessage, from peer: NodeID, _ supervisor: ContainerSupervisor,
-        _ counter: inout QueryCounter, at now: Instant
+        _ counter: inout QueryCounter, _ wall: WallClock, at now: Instant
     ) -> [Action] {
         switch message {
         case .usageQuery(let theirs, let container):
@@ -149,7 +164,7 @@ struct TaskQueries: Sendable {
             let key = ExecSessionKey(caller: peer, number: number)
             return [timeout(id, command, at: now), .emit(.call(id, container, key, command))]
         case .nodeUse(let bytes):
-            return use.received(Array(bytes), from: peer, supervisor, at: now)
+            return received(use: Array(bytes), from: peer, supervisor, wall, at: now)
         case .usageAnswer(let id, let sample):
             let probe = probes.removeClientQuery(id) { $0.kind == .stats && $0.holder == peer }
             return probe.map { [.reply($0.request, statsReply($0.task, sample))] } ?? []
@@ -162,6 +177,24 @@ struct TaskQueries: Sendable {
             return exec.map { [.reply($0.request, .call($0.session, answer))] } ?? []
         default:
             return []
+        }
+    }
+
+    private mutating func received(
+        use bytes: [UInt8], from peer: NodeID, _ supervisor: ContainerSupervisor, _ wall: WallClock,
+        at now: Instant
+    ) -> [Action] {
+        switch try? UseMessage(decoding: bytes) {
+        case nil: return [.drop("malformed payload")]
+        case .query(let sent)?:
+            return [.send(use: .answer(use.ownUse(supervisor, at: now), sent: sent), to: peer)]
+        case .answer(let reading, let sent)?:
+            use.answered(reading, sent: sent, by: peer)
+            return []
+        case .historyQuery(let id, let query)?:
+            let series = history.answer(query, at: wall.time(at: now))
+            return [.send(use: .history(id, series), to: peer, via: .stream)]
+        case .history(let id, let series)?: return historyRelay.answered(id, series, by: peer)
         }
     }
 
@@ -203,6 +236,7 @@ struct TaskQueries: Sendable {
             guard case .client(let exec) = execs.remove(id) else { return [] }
             let text = unanswered(exec.session.container.task, on: exec.session.holder, membership)
             return [.refuse(exec.request, Refusal(.unavailable, text))]
+        case .history(let id): return historyRelay.expired(id, membership)
         }
     }
 

@@ -73,7 +73,8 @@ extension Node {
                 message, from: peer, table, membership, &queryCounter, at: now)
             perform(actions, at: now, emit: emit)
         case .usageQuery, .usageAnswer, .nodeUse, .signal, .signalAnswer, .callQuery, .callAnswer:
-            let actions = queries.received(message, from: peer, supervisor, &queryCounter, at: now)
+            let actions = queries.received(
+                message, from: peer, supervisor, &queryCounter, clock.wall, at: now)
             perform(actions, at: now, emit: emit)
         case .forgotten(let node, let token):
             perform(scheduler.forgotten(node, upTo: token, membership), at: now, emit: emit)

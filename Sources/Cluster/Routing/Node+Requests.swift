@@ -45,6 +45,9 @@ extension Node {
         case .nodeUse:
             queries.use.report(
                 for: id, reachable: features.peers(with: .schedules), supervisor, at: now)
+        case .useHistory(let node, let query):
+            try queries.useHistory(
+                of: node, query, for: id, membership, &queryCounter, clock.wall, at: now)
         case .openCall(let task, let target):
             try queries.openExec(target, in: task, for: id, table, &queryCounter, at: now)
         case .call(let session, let command):

@@ -32,4 +32,8 @@ package struct DependencyStatus: Hashable, Sendable {
     package var parentState: TaskState?
     /// Whether the parent's committed outcome lets the task start.
     package var isMet: Bool
+    /// The parent's name, if it has one.
+    package var parentName: String?
+    /// The parent's command; `nil` when this node does not know the parent.
+    package var parentCommand: [String]?
 }

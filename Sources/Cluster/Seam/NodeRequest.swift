@@ -25,6 +25,8 @@ package enum NodeRequest: Sendable {
     case stats(TaskID)
     /// Report what the tasks of each node use; answered at once by `nodeUse`.
     case nodeUse
+    /// Read what a node's tasks, or one of them, have used over time; answered by `useHistory`.
+    indirect case useHistory(NodeID, UseQuery)
     /// Begin a call to a running task, wherever it runs; answered by `call`.
     case openCall(TaskID, ExecSessionTarget)
     /// Go on with a call; answered by `call`.
@@ -102,6 +104,8 @@ package enum NodeReply: Sendable {
     /// What the tasks of each node use, where that is known; with `awaitsAnswers`, more may be known
     /// in a moment.
     case nodeUse([NodeID: Resources], awaitsAnswers: Bool)
+    /// The mean CPU and the peak memory of each interval.
+    case useHistory(TimeSeries<Resources>)
     /// Which call it is, and what the node that runs the task says.
     case call(Call, ExecSessionReply)
     /// How far a member has come with its drain.

@@ -53,9 +53,17 @@ package struct DependencyStatusView: Codable, Hashable, Sendable {
     package var state: String?
     /// Whether the parent's end lets the task start.
     package var met: Bool
+    /// The parent's name, if it has one.
+    package var name: String?
+    /// The start of the parent's command, if it has no name.
+    package var command: String?
 
     /// Makes a view.
-    package init(task: String, condition: String, upload: String?, state: String?, met: Bool) {
+    package init(
+        task: String, condition: String, upload: String?, state: String?, met: Bool,
+        name: String? = nil, command: String? = nil
+    ) {
+        (self.name, self.command) = (name, command)
         self.task = task
         self.condition = condition
         self.upload = upload

@@ -18,6 +18,7 @@ struct APIControllers: Sendable {
     let apiTokens: APITokenController
     let monitoring: MonitoringController
     let dashboard: DashboardController
+    let useHistory: UseHistoryController
 
     init(
         _ driver: NodeDriver, _ tokens: APITokenService, _ defaultRegistry: RegistryHost,
@@ -43,5 +44,6 @@ struct APIControllers: Sendable {
         apiTokens = APITokenController(tokens, tls)
         monitoring = MonitoringController(driver, bodies)
         dashboard = DashboardController(driver, finder, scanner, replies)
+        useHistory = UseHistoryController(driver, finder, nodes)
     }
 }

@@ -117,5 +117,7 @@ extension APIRoute {
         APIRoute(.get, APIPaths.timeline, .everyRole) { $0.dashboard.timeline },
         APIRoute(.get, APIPaths.shares, .everyRole) { $0.dashboard.shares },
         APIRoute(.get, APIPaths.members("{id}"), .everyRole) { $0.dashboard.members },
+        APIRoute(.get, task + "/history", .readOwnTask) { $0.useHistory.task },
+        APIRoute(.get, APIPaths.nodes + "/{id}/history", .everyRole) { $0.useHistory.node },
     ]
 }

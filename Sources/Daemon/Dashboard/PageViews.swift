@@ -57,18 +57,24 @@ struct TimelineView: Encodable {
     }
 }
 
-extension TimelineView.Attempt {
+extension [String] {
     /// How much of its command names a task that has no name, in Unicode scalars.
     private static let commandLengthMax = 80
 
+    /// The start of a command, as one line.
+    var commandStart: String {
+        let command = lazy.map(\.unicodeScalars).joined(separator: [" "])
+        return String(String.UnicodeScalarView(command.prefix(Self.commandLengthMax)))
+    }
+}
+
+extension TimelineView.Attempt {
     init(_ attempt: Timeline.Attempt, nodeName: String?) {
         let spec = attempt.spec
         let indices = attempt.chunk.flatMap { spec.array?.indices(ofChunks: $0...$0) }
-        let command = spec.command.lazy.map(\.unicodeScalars).joined(separator: [" "])
         self.init(
             task: "\(attempt.task)",
-            name: spec.name
-                ?? String(String.UnicodeScalarView(command.prefix(Self.commandLengthMax))),
+            name: spec.name ?? spec.command.commandStart,
             submitter: spec.submitter, chunk: attempt.chunk, member: indices?.first,
             members: indices?.count, node: nodeName ?? "\(attempt.node)", nodeID: "\(attempt.node)",
             attempt: attempt.number, state: attempt.state.rawValue,
@@ -105,6 +111,50 @@ struct MemberMapView: Encodable {
         counts = states.counts(in: positions, cellSize: size).reduce(into: [:]) {
             $0[$1.key.rawValue] = $1.value
         }
+    }
+}
+
+/// The reply to `GET /v1/tasks/{id}/history` and `GET /v1/nodes/{id}/history`.
+struct UseHistoryView: Encodable {
+    /// What one node has measured.
+    struct Series: Encodable {
+        let node: String
+        let attempt: Int?
+        var intervalSeconds: Int?
+        var samples: [Sample] = []
+        /// Why the node has not said.
+        var unavailable: String?
+
+        enum CodingKeys: String, CodingKey {
+            case node, attempt, samples, unavailable
+            case intervalSeconds = "interval_seconds"
+        }
+    }
+
+    struct Sample: Encodable {
+        let time: Int64
+        let cpus: Double
+        let memory: UInt64
+
+        enum CodingKeys: String, CodingKey {
+            case cpus, memory
+            case time = "time_ms"
+        }
+
+        init(_ sample: TimeSeries<Resources>.Sample) {
+            let amount = AmountView(sample.value)
+            (time, cpus, memory) = (sample.time.milliseconds, amount.cpus, amount.memory)
+        }
+    }
+
+    let now = NodeDriver.wallTime.milliseconds
+    let series: [Series]
+    /// How many earlier attempts are left out.
+    let omitted: Int
+
+    enum CodingKeys: String, CodingKey {
+        case series, omitted
+        case now = "now_ms"
     }
 }
 

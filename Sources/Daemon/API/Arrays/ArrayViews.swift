@@ -105,6 +105,7 @@ extension DependencyStatusView {
         self.init(
             task: "\(status.dependency.parent)", condition: status.dependency.condition.name,
             upload: status.dependency.upload, state: status.parentState?.rawValue,
-            met: status.isMet)
+            met: status.isMet, name: status.parentName,
+            command: status.parentName == nil ? status.parentCommand?.commandStart : nil)
     }
 }

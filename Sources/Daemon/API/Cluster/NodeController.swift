@@ -56,7 +56,7 @@ struct NodeController: Sendable {
     }
 
     /// The one node that is meant.
-    private func node(_ wanted: String) async throws -> NodeStatus {
+    func node(_ wanted: String) async throws -> NodeStatus {
         let found = Self.find(wanted, among: try await nodes())
         guard let node = found.first else {
             throw Refusal(
