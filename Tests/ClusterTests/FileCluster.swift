@@ -288,7 +288,7 @@ final class FileCluster {
         case .readLog(let read, _, _, _):
             let line = LogEntry(stream: .stdout, time: WallTime(milliseconds: 0), bytes: [65])
             return [.logRead(read, LogChunk(entries: [line], next: .beginning, isEnd: true))]
-        case .fetch, .storeOutputs, .snapshot: return []
+        case .fetch, .storeOutputs, .snapshot, .storeCheckpoint: return []
         }
     }
 }

@@ -104,6 +104,10 @@ enum Description {
             "stored outputs of \(id): \(names(outputs.trees.map(\.digest))) \(outputs.failure ?? "")"
         case .snapshotTaken(let id, let result):
             "took snapshot \(id.value): \(result.map(\.digest.short))"
+        case .checkpointStored(let id, let occasion, .stored(let tree)):
+            "stored checkpoint of \(id), \(occasion): \(tree.digest.short)"
+        case .checkpointStored(let id, let occasion, let result):
+            "no new checkpoint of \(id), \(occasion): \(result)"
         }
     }
 
@@ -112,6 +116,7 @@ enum Description {
         case .fetch(let root, let peer): "fetch \(name(root)) from \(name(peer.address))"
         case .drop(let trees): "drop \(names(trees.map(\.digest)))"
         case .storeOutputs(let id, _): "store outputs of \(id)"
+        case .storeCheckpoint(let id, let request): "store checkpoint of \(id), \(request.occasion)"
         case .snapshot(let id, let container, _, _): "snapshot \(id.value) of \(container)"
         case .readLog(let id, _, let tree, _): "read log \(id.value) from \(tree.short)"
         }

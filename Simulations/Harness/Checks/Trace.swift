@@ -175,6 +175,7 @@ package struct Trace {
         case .usage(let usedBytes, _): usedBytes << 8 | 87
         case .outputsStored(let id, _): id.token.index << 8 | 88
         case .snapshotTaken(let id, _): id.value << 8 | 89
+        case .checkpointStored(let id, _, _): id.token.index << 8 | 90
         }
     }
 
@@ -186,6 +187,7 @@ package struct Trace {
         case .storeOutputs(let id, _): id.token.index << 8 | 92
         case .snapshot(let id, _, _, _): id.value << 8 | 93
         case .readLog(let id, _, _, _): id.value << 8 | 94
+        case .storeCheckpoint(let id, _): id.token.index << 8 | 95
         }
     }
 

@@ -180,7 +180,7 @@ struct TreeService: Sendable {
             return fetches.fetched(tree, result, peers: peers)
         case .usage(let used, let budget):
             return stored.usage(usedBytes: used, budgetBytes: budget, at: now)
-        case .progress, .fetched, .outputsStored, .snapshotTaken: return []
+        case .progress, .fetched, .outputsStored, .snapshotTaken, .checkpointStored: return []
         }
     }
 

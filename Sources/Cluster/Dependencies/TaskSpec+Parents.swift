@@ -64,9 +64,12 @@ extension Dependency {
         }
         guard let upload else { return record }
         let refused = "can't upload from task \(parent)"
-        guard condition == .success else {
+        guard condition == .success || record.spec.checkpoint != nil && record.spec.array == nil
+        else {
             throw Refusal(
-                .invalid, "\(refused) unless it succeeds; use the condition success for it")
+                .invalid,
+                "\(refused) unless it succeeds; use the condition success for it, or a single task with --checkpoint as the parent"
+            )
         }
         guard record.spec.files != nil else {
             throw Refusal(

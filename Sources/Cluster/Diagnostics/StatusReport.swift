@@ -59,6 +59,8 @@ enum StatusReport {
             status.reason = attempt.reason.message
         }
         if status.state.isTerminal { status.outputs = reason.outputs }
+        status.checkpoint = record.checkpoints.first
+        status.checkpointWarning = record.checkpointRegister.warning
         status.usage = attempt?.usage
         status.attempts = record.attempts.map { self.attempt($0, of: record, membership) }
         return status
@@ -75,7 +77,8 @@ enum StatusReport {
             nodeName: membership.member(row.node)?.name, phase: isOvertaken ? .lost : row.phase,
             exit: row.reportedExit, claimed: row.claimed, started: row.started, ended: row.ended,
             reason: isOvertaken
-                ? "its node was lost before it reported an exit" : row.reason.message)
+                ? "its node was lost before it reported an exit" : row.reason.message,
+            start: row.reason.start)
     }
 }
 

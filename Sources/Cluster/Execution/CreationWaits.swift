@@ -89,6 +89,7 @@ extension TaskSpec {
     /// The trees that come with the task's submission.
     package var uploads: [FileTree] {
         [files?.inputs, entries].compactMap { $0 } + (software?.folders.map(\.tree) ?? [])
+            + (checkpoint?.startTrees ?? [])
     }
 
     /// Their digests.
@@ -108,8 +109,9 @@ extension FileTree {
 extension Allocation {
     /// How long creating the container may take; its files add up to a day.
     var creationTimeMax: Duration {
-        let folders = spec.software?.folders.map(\.tree.unpackTime) ?? []
-        let unpackTime = folders.reduce(importTime + (spec.files?.inputs?.unpackTime ?? .zero), +)
+        let trees = (spec.software?.folders.map(\.tree) ?? []) + (spec.checkpoint?.startTrees ?? [])
+        let unpackTime = trees.map(\.unpackTime).reduce(
+            importTime + (spec.files?.inputs?.unpackTime ?? .zero), +)
         return ContainerSupervisor.creationTimeMax + min(unpackTime, .seconds(86_400))
     }
 }

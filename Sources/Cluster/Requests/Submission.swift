@@ -33,6 +33,10 @@ struct Submission: Sendable {
             resolved.schedule?.start = first.start
             resolved.schedule?.repeatsAfter = first.repeatsAfter
         }
+        try resolved.checkCheckpoints()
+        if resolved.checkpoint != nil, resolved.files == nil {
+            resolved.files = TaskFiles(inputs: nil)
+        }
         if known == nil { try resolved.checkPlace(as: task, in: table) }
         if known == nil { try resolved.checkRetriedParents(table, features) }
         spec = try resolved.resolvingParents(as: task, known: known, table)
@@ -132,6 +136,8 @@ extension TaskSpec {
             return .release3
         }
         guard !isPreemptible else { return .release3 }
+        let takesCheckpoint = dependencies.contains { $0.upload != nil && $0.condition != .success }
+        guard checkpoint == nil, !takesCheckpoint else { return .release3 }
         guard scheduleRole == nil, notBefore == nil else { return .schedules }
         guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
         return files == nil ? .initial : .files

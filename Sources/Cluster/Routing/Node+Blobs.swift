@@ -13,7 +13,7 @@ extension Node {
             supervisor(.outputsStored(container, outputs), at: now, emit: emit)
         case .snapshotTaken(let id, let result):
             perform(snapshots.finish(id, result), at: now, emit: emit)
-        case .inventory, .stored, .lost, .progress, .fetched, .usage:
+        case .inventory, .stored, .lost, .progress, .fetched, .usage, .checkpointStored:
             perform(trees.handle(event, at: now), at: now, emit: emit)
         }
     }

@@ -55,6 +55,11 @@ package enum BlobCommand: Hashable, Sendable {
     ///
     /// With a path, relative to `/work`: all that is at or below it. Without: the outputs so far.
     case snapshot(SnapshotID, ContainerID, TaskFiles, path: String?)
+    /// Store a container's checkpoint folder; always answered by `checkpointStored`.
+    ///
+    /// A container has one periodic request at a time. The final one may overlap with that, comes
+    /// before `storeOutputs`, and can be repeated after a restart.
+    case storeCheckpoint(ContainerID, CheckpointRequest)
     /// Read a log from a tree that is stored here; answered by `NodeEvent.logRead`.
     case readLog(LogReadID, ContainerID, tree: BlobDigest, LogStart)
 }
@@ -77,6 +82,8 @@ package enum BlobEvent: Hashable, Sendable {
     case outputsStored(ContainerID, AttemptOutputs)
     /// A snapshot is on disk, or was not taken.
     case snapshotTaken(SnapshotID, Result<FileTree, Refusal>)
+    /// A checkpoint is on disk, or was not taken.
+    case checkpointStored(ContainerID, CheckpointRequest.Occasion, CheckpointResult)
 }
 
 /// How a fetch from one peer ended.

@@ -112,6 +112,8 @@ package struct AttemptStatus: Hashable, Sendable {
     package var ended: WallTime?
     /// Why it ended so, when there is more to say.
     package var reason: String
+    /// The checkpoint that it began with; `nil` before its start, and for a task without checkpoints.
+    package var start: CheckpointStart?
 }
 
 /// All that one node knows about a task.
@@ -152,6 +154,10 @@ package struct TaskStatus: Hashable, Sendable {
     package var waitsFor: String?
     /// What the attempt that ended it has left in the blob store.
     package var outputs = AttemptOutputs()
+    /// Its newest checkpoint, also after its end; a retry has that of its original at first.
+    package var checkpoint: Checkpoint?
+    /// Why the last try to take a checkpoint failed, unless a later one has succeeded.
+    package var checkpointWarning: CheckpointFailure?
     /// How far its members have come, if it is an array.
     package var array: ArrayStatus?
     /// What its dependencies have come to.

@@ -112,6 +112,8 @@ package struct TableReplica: Sendable {
             table.close(id, .init(outcome: outcome, token: token, time: wall), at: now)
         case .closeChunk(let id, let outcome, let token, let wall):
             table.close(chunk: id, .init(outcome: outcome, token: token, time: wall), at: now)
+        case .writeCheckpoints(let id, let register):
+            table.mutate(id, at: now) { $0.boxedCheckpoints = Box(register) }
         case .fold(let array): table.fold(array, at: now)
         case .schedule(let change): table.write(change, at: now)
         case .received(let bytes, let sender): receive(bytes, from: sender)

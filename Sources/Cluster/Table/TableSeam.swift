@@ -18,6 +18,8 @@ package enum TableEvent: Sendable {
     case writeChunkAttempt(ChunkID, AttemptRow)
     /// Write down the end that the lock committed for a chunk, which may have no record yet.
     case closeChunk(ChunkID, TaskOutcome, token: FencingToken?, wall: WallTime)
+    /// Join checkpoints into a task's record.
+    indirect case writeCheckpoints(TaskID, CheckpointRegister)
     /// Add the results of an array's closed chunks to its summary and pages.
     case fold(TaskID)
     /// Give a schedule's run its record, or pause or resume a schedule.

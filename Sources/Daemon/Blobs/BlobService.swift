@@ -84,6 +84,9 @@ final class BlobService: Sendable {
             runner.snapshot(of: id, files, path: path) {
                 report(.blobs(.snapshotTaken(snapshot, $0.mapError(Refusal.init))))
             }
+        case .storeCheckpoint(let id, let request):
+            let failure = CheckpointFailure(.failed, detail: BlobService.noRunner)
+            report(.blobs(.checkpointStored(id, request.occasion, .notStored(failure))))
         case .readLog(let read, _, let tree, let start):
             Task { [logs] in report(.logRead(read, await logs.read(tree, from: start))) }
         }

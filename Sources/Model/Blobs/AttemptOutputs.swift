@@ -19,6 +19,8 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var overwritten: String?
     /// Says which inputs were renamed, replaced or missing when parents' outputs were unpacked.
     package var inputNotice: String?
+    /// The last checkpoint that the attempt took, or else the one that it began with.
+    package var checkpoint: Checkpoint?
 
     /// Describes an attempt's outputs.
     package init(files: FileTree? = nil, log: FileTree? = nil, failure: String? = nil) {
@@ -31,5 +33,5 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var isEmpty: Bool { self == AttemptOutputs() }
 
     /// The stored trees.
-    package var trees: [FileTree] { [files, log].compactMap { $0 } }
+    package var trees: [FileTree] { [files, log, checkpoint?.tree].compactMap { $0 } }
 }

@@ -43,6 +43,8 @@ package struct ImportedFiles: Hashable, Sendable {
     package var omittedMemberCount = 0
     /// The first `AttemptOutputs.overwritten` of the parent's chunks.
     package var overwritten: String?
+    /// The parent's newest checkpoint, which replaces that folder of `parts`.
+    package var checkpoint: ImportedCheckpoint?
 
     /// Describes an import.
     package init(parent: TaskID, parts: [OutputPart], path: String) {
@@ -51,8 +53,8 @@ package struct ImportedFiles: Hashable, Sendable {
         self.path = path
     }
 
-    /// The trees of all parts.
-    package var trees: [BlobDigest] { parts.map(\.tree) }
+    /// The trees of all parts, and of the checkpoint.
+    package var trees: [BlobDigest] { parts.map(\.tree) + (checkpoint.map { [$0.tree] } ?? []) }
 }
 
 extension TaskFiles: WireCodable {

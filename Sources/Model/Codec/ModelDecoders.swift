@@ -15,6 +15,8 @@ package enum ModelDecoders {
         ByteDecoder(ExecSessionCommand.self),
         ByteDecoder(ExecSessionKey.self),
         ByteDecoder(ExecProgram.self),
+        ByteDecoder(Checkpoint.self),
+        ByteDecoder(CheckpointSpec.self),
         ByteDecoder(ChunkSpec.self),
         ByteDecoder(ClusterID.self),
         ByteDecoder(CollectedTasks.self),
@@ -58,7 +60,8 @@ package enum ModelDecoders {
         ByteDecoder(text: "Model.ImageName, text") { ImageName($0)?.description },
         ByteDecoder(text: "Model.OutcomeReason, text") {
             let read = OutcomeReason(stored: $0)
-            let written = OutcomeReason(read.cause?.text ?? read.text, outputs: read.outputs)
+            let written = OutcomeReason(
+                read.cause?.text ?? read.text, outputs: read.outputs, start: read.start)
             return String(decoding: written.bytes, as: UTF8.self)
         },
         ByteDecoder(text: "Model.PeerAddress, text") { PeerAddress($0)?.description },

@@ -24,11 +24,15 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
     ///
     /// NUL bytes in the text are replaced, so text from a task cannot pose as outputs. The remarks
     /// for people get the room that is left.
-    package init(_ text: String, outputs: AttemptOutputs = AttemptOutputs()) {
+    package init(
+        _ text: String, outputs: AttemptOutputs = AttemptOutputs(), start: CheckpointStart? = nil
+    ) {
         var fields: [UInt8] = []
         func add(_ field: String) { fields += [0] + field.utf8 }
         if let files = outputs.files { add("f" + Self.field(files)) }
         if let log = outputs.log { add("l" + Self.field(log)) }
+        if let checkpoint = outputs.checkpoint { add("c" + Self.field(checkpoint)) }
+        if let start { add("b" + Self.field(start)) }
         if outputs.isLogUnstored { add("u") }
         if outputs.isFromRow { add("r") }
         if let members = outputs.failedMembers { add("m" + members.text) }
@@ -51,11 +55,12 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
     /// What the attempt has left; fields of a newer version, and malformed ones, are skipped.
     package var outputs: AttemptOutputs {
         var outputs = AttemptOutputs()
-        for field in bytes.drop(while: { $0 != 0 }).split(separator: 0) {
+        for field in fields {
             let content = String(decoding: field.dropFirst(), as: UTF8.self)
             switch field.first {
             case UInt8(ascii: "f"): outputs.files = Self.tree(content)
             case UInt8(ascii: "l"): outputs.log = Self.tree(content)
+            case UInt8(ascii: "c"): outputs.checkpoint = Self.checkpoint(content)
             case UInt8(ascii: "u"): outputs.isLogUnstored = true
             case UInt8(ascii: "r"): outputs.isFromRow = true
             case UInt8(ascii: "m"): outputs.failedMembers = MemberBitmap(text: Array(content.utf8))
@@ -66,6 +71,38 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
             }
         }
         return outputs
+    }
+
+    /// Where the attempt began; only in the row of a task with checkpoints, once its program has started.
+    package var start: CheckpointStart? {
+        guard let field = fields.last(where: { $0.first == UInt8(ascii: "b") }) else { return nil }
+        let parts = String(decoding: field.dropFirst(), as: UTF8.self)
+            .split(separator: ":", omittingEmptySubsequences: false)
+        return CheckpointStart(
+            time: parts.first.flatMap { Int64($0) }.map { WallTime(milliseconds: $0) },
+            caveat: parts.dropFirst().first.flatMap { .init(rawValue: String($0)) })
+    }
+
+    private var fields: [ArraySlice<UInt8>] { bytes.drop { $0 != 0 }.split(separator: 0) }
+
+    private static func field(_ start: CheckpointStart) -> String {
+        "\(start.time.map { String($0.milliseconds) } ?? ""):\(start.caveat?.rawValue ?? "")"
+    }
+
+    private static func field(_ checkpoint: Checkpoint) -> String {
+        "\(checkpoint.token.generation):\(checkpoint.token.index):\(checkpoint.sequence):"
+            + "\(checkpoint.time.milliseconds):\(field(checkpoint.tree))"
+    }
+
+    private static func checkpoint(_ field: String) -> Checkpoint? {
+        let parts = field.split(separator: ":", maxSplits: 4)
+        guard parts.count == 5, let generation = UInt32(parts[0]), let index = UInt64(parts[1]),
+            let sequence = UInt64(parts[2]), sequence <= Checkpoint.finalSequence,
+            let time = Int64(parts[3]), let tree = tree(String(parts[4]))
+        else { return nil }
+        return Checkpoint(
+            token: FencingToken(generation: generation, index: index), sequence: sequence,
+            tree: tree, time: WallTime(milliseconds: time))
     }
 
     private static func field(_ tree: FileTree) -> String {

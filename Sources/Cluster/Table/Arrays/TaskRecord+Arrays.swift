@@ -60,6 +60,7 @@ extension TaskRecord {
             spec.timeout = max(min(total, .seconds(100 * 365 * 86_400)), timeout)
         }
         spec.arrayRole = .chunk(chunk)
+        spec.checkpoint = spec.checkpoint?.ofMember(chunk.indices[0])
         let names = PartNames(array: id)
         return part(names.id(ofChunk: number), names.birth(ofChunk: number), spec)
     }

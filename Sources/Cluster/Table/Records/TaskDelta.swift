@@ -19,6 +19,7 @@ struct TaskDelta: Hashable, Sendable {
     var births: [BirthDot] = []
     var boxedFolded: Box<TaskRecord.Folded>?
     var boxedPause: Box<PauseRegister>?
+    var boxedCheckpoints: Box<CheckpointRegister>?
     var unknown = UnknownFields()
     var dots: DotList = []
 
@@ -40,6 +41,7 @@ struct TaskDelta: Hashable, Sendable {
         unknown = record.unknown
         folded = record.content.folded
         boxedPause = record.content.pause
+        boxedCheckpoints = record.content.checkpoints
         dots = record.dots
     }
 
@@ -75,6 +77,10 @@ struct TaskDelta: Hashable, Sendable {
         if var theirs = later.boxedPause?.content {
             if let own = boxedPause { theirs.join(own.content) }
             boxedPause = Box(theirs)
+        }
+        if var theirs = later.boxedCheckpoints?.content {
+            if let own = boxedCheckpoints { theirs.join(own.content) }
+            boxedCheckpoints = Box(theirs)
         }
         unknown.join(later.unknown)
         for dot in later.dots where dots.count <= TaskRecord.dotsMax && !dots.contains(dot) {
@@ -152,6 +158,7 @@ extension TaskDelta: WireCodable {
         static let summary: UInt64 = 8
         static let page: UInt64 = 9
         static let pause: UInt64 = 10
+        static let checkpoints: UInt64 = 11
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -202,6 +209,9 @@ extension TaskDelta: WireCodable {
             if !folded.page.isEmpty { fields.field(Tag.page) { folded.page.encode(into: &$0) } }
         }
         if let boxedPause { fields.field(Tag.pause) { boxedPause.content.encode(into: &$0) } }
+        if let boxedCheckpoints {
+            fields.field(Tag.checkpoints) { boxedCheckpoints.content.encode(into: &$0) }
+        }
     }
 
     /// Sorted and by origin, each named once; their order of arrival is a node's own affair.
@@ -257,6 +267,7 @@ extension TaskDelta: WireCodable {
             case Tag.summary: folded.summary = try ArraySummary(from: &content)
             case Tag.page: folded.page = try ResultPage(from: &content)
             case Tag.pause: boxedPause = Box(try PauseRegister(from: &content))
+            case Tag.checkpoints: boxedCheckpoints = Box(try CheckpointRegister(from: &content))
             default:
                 _ = content.rest()
                 return false

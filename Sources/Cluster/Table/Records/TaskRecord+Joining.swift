@@ -159,6 +159,7 @@ extension TaskRecord.Content {
         if !delta.unknown.isEmpty, unknown.join(delta.unknown) { isRestNew = true }
         if join(folded: delta, &taken) { isRestNew = true }
         if let theirs = delta.boxedPause, join(pause: theirs.content) { isRestNew = true }
+        if let theirs = delta.boxedCheckpoints, join(theirs.content) { isRestNew = true }
         var isRowNew = false
         for row in delta.rows where rows.join(HeldRow(row)) { isRowNew = true }
         guard isRestNew || isRowNew else { return }
@@ -193,6 +194,13 @@ extension TaskRecord.Content {
         var joined = pause?.content ?? PauseRegister()
         guard joined.join(theirs) else { return false }
         pause = Box(joined)
+        return true
+    }
+
+    private mutating func join(_ theirs: CheckpointRegister) -> Bool {
+        var joined = checkpoints?.content ?? CheckpointRegister()
+        guard joined.join(theirs) else { return false }
+        checkpoints = Box(joined)
         return true
     }
 
@@ -243,6 +251,7 @@ extension TaskRecord.Content {
         rest.unknown = unknown
         rest.folded = folded
         rest.boxedPause = pause
+        rest.boxedCheckpoints = checkpoints
         return Fingerprint.of(rest.contentBytes)
     }
 }

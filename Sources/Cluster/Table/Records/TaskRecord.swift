@@ -38,6 +38,7 @@ package struct TaskRecord: Sendable {
         var unknown = UnknownFields()
         var folded = Folded()
         var pause: Box<PauseRegister>?
+        var checkpoints: Box<CheckpointRegister>?
     }
 
     /// What a record holds; what every change touches stands together, so that few lines of memory
@@ -97,6 +98,12 @@ package struct TaskRecord: Sendable {
         var pause: Box<PauseRegister>? {
             get { rarities?.content.pause }
             set { change { $0.pause = newValue } }
+        }
+
+        /// A task's checkpoints; `nil` until one is first tried.
+        var checkpoints: Box<CheckpointRegister>? {
+            get { rarities?.content.checkpoints }
+            set { change { $0.checkpoints = newValue } }
         }
 
         private mutating func change(_ body: (inout Rarities) -> Void) {

@@ -1,0 +1,107 @@
+package import Model
+
+/// A task's two highest checkpoints, and whether the last try to take one failed; both only grow.
+///
+/// It is a field of the record and not of an attempt's row, which is joined whole: there a checkpoint
+/// could lose to an older one, or go with the row of a lost node.
+package struct CheckpointRegister: Hashable, Sendable {
+    /// The result of a try that recorded no checkpoint.
+    struct Note: Hashable, Sendable {
+        var token: FencingToken
+        /// Drawn like a checkpoint's.
+        var sequence: UInt64
+        /// `nil` when the folder was unchanged, which ends an earlier warning.
+        var failure: CheckpointFailure?
+
+        fileprivate func precedes(_ other: Note) -> Bool {
+            guard (token, sequence) == (other.token, other.sequence) else {
+                return (token, sequence) < (other.token, other.sequence)
+            }
+            return text.lexicographicallyPrecedes(other.text)
+        }
+
+        private var text: [UInt8] {
+            failure.map { Array("\($0.cause.rawValue) \($0.detail)".utf8) } ?? []
+        }
+    }
+
+    /// How many checkpoints are kept.
+    static let countMax = 2
+
+    /// Newest first.
+    private(set) var checkpoints: [Checkpoint] = []
+    private(set) var note: Note?
+
+    init(_ checkpoint: Checkpoint? = nil, note: Note? = nil) {
+        checkpoints = checkpoint.map { [$0] } ?? []
+        self.note = note
+    }
+
+    var isEmpty: Bool { checkpoints.isEmpty && note == nil }
+
+    /// Why the last try failed, unless a later one has succeeded.
+    var warning: CheckpointFailure? {
+        guard let note, let newest = checkpoints.first else { return note?.failure }
+        return (newest.token, newest.sequence) < (note.token, note.sequence) ? note.failure : nil
+    }
+
+    @discardableResult
+    mutating func join(_ other: CheckpointRegister) -> Bool {
+        let before = self
+        let all = checkpoints + other.checkpoints.filter { !checkpoints.contains($0) }
+        checkpoints = Array(all.sorted(by: >).prefix(CheckpointRegister.countMax))
+        if let theirs = other.note, note?.precedes(theirs) != false { note = theirs }
+        return self != before
+    }
+}
+
+extension CheckpointRegister: WireCodable {
+    /// Writes the checkpoints and the note.
+    package func encode(into writer: inout ByteWriter) {
+        writer.list(checkpoints) { $1.encode(into: &$0) }
+        writer.bool(note != nil)
+        guard let note else { return }
+        note.token.encode(into: &writer)
+        writer.varint(note.sequence)
+        writer.bool(note.failure != nil)
+        guard let failure = note.failure else { return }
+        writer.string(failure.cause.rawValue)
+        writer.string(failure.detail)
+    }
+
+    /// Reads them, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        checkpoints = try reader.list(max: Self.countMax) { (reader) throws(CodecError) in
+            try Checkpoint(from: &reader)
+        }
+        guard zip(checkpoints, checkpoints.dropFirst()).allSatisfy({ $0 > $1 }) else {
+            throw .notCanonical
+        }
+        guard try reader.bool() else { return }
+        note = Note(token: try FencingToken(from: &reader), sequence: try reader.varint())
+        guard try reader.bool() else { return }
+        let limit = CheckpointFailure.detailSizeBytesMax
+        guard let cause = CheckpointFailure.Cause(rawValue: try reader.string(max: limit)) else {
+            throw .malformed
+        }
+        note?.failure = CheckpointFailure(cause, detail: try reader.string(max: limit))
+    }
+}
+
+extension TaskRecord {
+    /// The record's field as it has arrived.
+    var checkpointRegister: CheckpointRegister { content.checkpoints?.content ?? .init() }
+
+    /// What an attempt can start from, best first: the task's own checkpoints, then a retry's start.
+    ///
+    /// An attempt's end names its last checkpoint too, and may arrive before the field.
+    var checkpoints: [Checkpoint] {
+        guard let settings = spec.checkpoint else { return [] }
+        var register = checkpointRegister
+        for reason in attempts.map(\.reason) + [outcome?.reason ?? ""] {
+            guard let named = reason.outputs.checkpoint, named != settings.start else { continue }
+            register.join(CheckpointRegister(named))
+        }
+        return register.checkpoints + (settings.start.map { [$0] } ?? [])
+    }
+}

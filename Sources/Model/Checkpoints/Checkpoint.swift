@@ -1,0 +1,99 @@
+/// One stored state of a task's checkpoint folder.
+package struct Checkpoint: Hashable, Sendable {
+    /// The attempt that took it.
+    package var token: FencingToken
+    /// Rises within an attempt, with gaps.
+    package var sequence: UInt64
+    /// The folder and its content, with paths relative to `/work`.
+    package var tree: FileTree
+    /// When it was stored, by its node's clock.
+    package var time: WallTime
+
+    /// The sequence of the checkpoint that is taken when an attempt ends.
+    package static let finalSequence: UInt64 = 1 << 48
+
+    /// Describes a checkpoint.
+    package init(token: FencingToken, sequence: UInt64, tree: FileTree, time: WallTime) {
+        self.token = token
+        self.sequence = sequence
+        self.tree = tree
+        self.time = time
+    }
+
+    /// Whether it was taken when its attempt ended.
+    package var isFinal: Bool { sequence == Checkpoint.finalSequence }
+}
+
+extension Checkpoint: Comparable {
+    /// Orders by token, sequence and digest; the rest only makes the order total.
+    package static func < (left: Checkpoint, right: Checkpoint) -> Bool {
+        let (one, other) = (left.tree, right.tree)
+        return (left.token, left.sequence, one.digest, left.time, one.sizeBytes, one.entryCount)
+            < (
+                right.token, right.sequence, other.digest, right.time, other.sizeBytes,
+                other.entryCount
+            )
+    }
+}
+
+extension Checkpoint: WireCodable {
+    /// Writes all properties.
+    package func encode(into writer: inout ByteWriter) {
+        token.encode(into: &writer)
+        writer.varint(sequence)
+        tree.encode(into: &writer)
+        time.encode(into: &writer)
+    }
+
+    /// Reads all properties.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        token = try FencingToken(from: &reader)
+        sequence = try reader.varint(max: Checkpoint.finalSequence)
+        tree = try FileTree(from: &reader)
+        time = try WallTime(from: &reader)
+    }
+}
+
+/// Where an attempt of a task with checkpoints began.
+package struct CheckpointStart: Hashable, Sendable {
+    /// Why the attempt may have begun behind the task's progress.
+    package enum Caveat: String, Hashable, Sendable, CaseIterable {
+        /// No node could supply the newest checkpoint.
+        case newestLost = "lost"
+        /// A node that may have recorded a newer one did not answer.
+        case unconfirmed
+
+        /// The wording for users.
+        package var message: String {
+            switch self {
+            case .newestLost: "the newest checkpoint could not be fetched"
+            case .unconfirmed: "a node that did not answer may have had a newer checkpoint"
+            }
+        }
+    }
+
+    /// The time of the checkpoint that was put in place; `nil` when there was none.
+    package var time: WallTime?
+    /// `nil` when no newer checkpoint was recorded.
+    package var caveat: Caveat?
+
+    /// Describes a start.
+    package init(time: WallTime?, caveat: Caveat? = nil) {
+        self.time = time
+        self.caveat = caveat
+    }
+}
+
+/// The checkpoint of a parent, which stands for its folder among that parent's outputs.
+package struct ImportedCheckpoint: Hashable, Sendable {
+    /// The parent's checkpoint folder, relative to `/work`.
+    package var folder: String
+    /// The checkpoint's tree.
+    package var tree: BlobDigest
+
+    /// Describes a parent's checkpoint.
+    package init(folder: String, tree: BlobDigest) {
+        self.folder = folder
+        self.tree = tree
+    }
+}

@@ -1,0 +1,104 @@
+/// Asks the runner to store a container's checkpoint folder.
+package struct CheckpointRequest: Hashable, Sendable {
+    /// When a checkpoint is taken, which decides how it is known to be whole.
+    package enum Occasion: Hashable, Sendable {
+        /// The program runs: wait up to about an interval for a quiet moment.
+        case periodic
+        /// The program has exited with a code below 128: take the folder as it is.
+        case exited
+        /// A signal ended the program: take the folder only if it has been quiet since before the stop.
+        case killed
+    }
+
+    /// The folder and the interval.
+    package var spec: CheckpointSpec
+    /// The task's files.
+    package var files: TaskFiles
+    /// Why it is taken now.
+    package var occasion: Occasion
+    /// The tree that the attempt last stored, or began with; `nil` when there is none or it is unknown.
+    package var previous: BlobDigest?
+
+    /// Describes a request.
+    package init(spec: CheckpointSpec, files: TaskFiles, occasion: Occasion, previous: BlobDigest?)
+    {
+        self.spec = spec
+        self.files = files
+        self.occasion = occasion
+        self.previous = previous
+    }
+}
+
+/// What came of a `CheckpointRequest`.
+package enum CheckpointResult: Hashable, Sendable {
+    /// The folder is in the blob store; the tree may be the previous one.
+    case stored(FileTree)
+    /// The folder is as in the previous tree.
+    case unchanged
+    /// Nothing was stored.
+    case notStored(CheckpointFailure)
+}
+
+/// Why a checkpoint was not stored or recorded.
+package struct CheckpointFailure: Error, Hashable, Sendable {
+    /// The causes; their raw values are stored.
+    package enum Cause: String, Hashable, Sendable, CaseIterable {
+        /// The folder is missing, or has no files.
+        case empty
+        /// The path is a file or a link.
+        case notFolder = "not_folder"
+        /// A volume or another mount covers the folder.
+        case mounted
+        /// The folder was never quiet for long enough.
+        case busy
+        /// The program was killed, and may have been writing.
+        case interrupted
+        /// The folder exceeds a limit of file trees.
+        case tooLarge = "too_large"
+        /// The node's disk or blob store is full.
+        case noSpace = "no_space"
+        /// Reading or storing it failed otherwise.
+        case failed
+        /// No second node took a copy.
+        case notCopied = "not_copied"
+        /// The store did not answer in time.
+        case timedOut = "timed_out"
+    }
+
+    /// The cause.
+    package let cause: Cause
+    /// More about it for people, such as a file's name; may be empty.
+    package let detail: String
+
+    /// How much of a detail is kept.
+    package static let detailSizeBytesMax = 256
+
+    /// Describes a failure.
+    package init(_ cause: Cause, detail: String = "") {
+        self.cause = cause
+        self.detail = detail.cut(toBytes: CheckpointFailure.detailSizeBytesMax)
+    }
+
+    /// What went wrong and what to do, to follow "the checkpoint was not stored: ".
+    package var message: String {
+        let (what, advice) =
+            switch cause {
+            case .empty: ("the folder is missing or empty", "check that the program saves there")
+            case .notFolder: ("the path is not a folder", "give --checkpoint a folder")
+            case .mounted: ("a mount covers the folder", "choose a folder outside volumes")
+            case .busy:
+                ("the folder never stopped changing", "keep logs elsewhere, or save less often")
+            case .interrupted:
+                (
+                    "the program was killed, and may have been writing",
+                    "exit after saving on the stop signal, or raise --grace"
+                )
+            case .tooLarge: ("the folder is too large", "keep fewer files in it")
+            case .noSpace: ("the node has no room for it", "free disk space there")
+            case .failed: ("the folder could not be read or stored", "see the node's log")
+            case .notCopied: ("no second node took a copy", "check the other nodes and their disks")
+            case .timedOut: ("storing it took too long", "check the node's disk")
+            }
+        return "\(what)\(detail.isEmpty ? "" : " (\(detail))"); \(advice)"
+    }
+}
