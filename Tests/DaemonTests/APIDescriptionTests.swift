@@ -40,14 +40,22 @@ import Testing
         task.array = ArrayProgressView(members: 1, chunks: 1, counts: [:])
         (task.dependencies, task.member) = ([], MemberView(array: "a", index: 1, chunk: 0))
         task.waiting = WaitView(kind: "k", reason: "r")
+        let files = TreeView(digest: nil, sizeBytes: 1, entries: 1)
+        task.checkpoint = CheckpointView(folder: "f", files: files, time: "t", final: true)
+        task.checkpoint?.ageSeconds = 1
+        task.checkpointWarning = CheckpointWarningView(cause: "c", message: "m")
         #expect(try keys(task) == schema("Task"))
+        #expect(try keys(task.checkpoint) == schema("Checkpoint"))
+        #expect(try keys(task.checkpointWarning) == schema("CheckpointWarning"))
         #expect(try keys(task.waiting) == schema("Wait"))
         #expect(
             try keys(RecoveryView(generation: 2, secondsLeft: 1, deadNodes: []))
                 == schema("Recovery"))
-        let attempt = AttemptView(
+        var attempt = AttemptView(
             attempt: 1, token: "t", node: "n", state: "lost", exitCode: nil, claimed: nil,
             started: nil, ended: nil, reason: "")
+        attempt.began = AttemptStartView(checkpoint: "t", caveat: "c", message: "m")
+        #expect(try keys(attempt.began) == schema("AttemptStart"))
         #expect(try keys(attempt) == schema("Attempt"))
         var node = NodeView(
             id: "i", name: "n", address: "a", state: "alive", eligible: true, voter: true,

@@ -63,6 +63,10 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var priority: Int32?
     /// The ID of the schedule that it is a run of.
     package var schedule: String?
+    /// Its newest checkpoint; absent from lists.
+    package var checkpoint: CheckpointView?
+    /// Why its latest checkpoint was not stored; absent from lists.
+    package var checkpointWarning: CheckpointWarningView?
 
     static let terminalStates = ["complete", "failed", "canceled", "lost"]
 
@@ -73,6 +77,8 @@ package struct TaskView: Codable, Hashable, Sendable {
         case id, state, command, node, attempt, token, submitted, started, ended, reason
         case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
         case submitter, priority, schedule, waiting
+        case checkpoint
+        case checkpointWarning = "checkpoint_warning"
         case exitCode = "exit_code"
         case outOfMemory = "out_of_memory"
         case cancelRequested = "cancel_requested"
@@ -127,6 +133,8 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encode(submitter, forKey: .submitter)
         try fields.encode(priority, forKey: .priority)
         try fields.encodeIfPresent(schedule, forKey: .schedule)
+        try fields.encodeIfPresent(checkpoint, forKey: .checkpoint)
+        try fields.encodeIfPresent(checkpointWarning, forKey: .checkpointWarning)
         try fields.encodeIfPresent(outputs, forKey: .outputs)
         try fields.encodeIfPresent(array, forKey: .array)
         try fields.encodeIfPresent(dependencies, forKey: .dependencies)
@@ -155,9 +163,11 @@ package struct AttemptView: Codable, Hashable, Sendable {
     package var ended: String?
     /// Why it ended so, when there is more to say.
     package var reason: String
+    /// Where it began, if the task has checkpoints and the program has started.
+    package var began: AttemptStartView?
 
     enum CodingKeys: String, CodingKey {
-        case attempt, token, node, state, claimed, started, ended, reason
+        case attempt, token, node, state, claimed, started, ended, reason, began
         case exitCode = "exit_code"
     }
 
@@ -177,7 +187,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
         self.reason = reason
     }
 
-    /// Writes every field, absent ones as null.
+    /// Writes every field but `began`, absent ones as null.
     package func encode(to encoder: any Encoder) throws {
         var fields = encoder.container(keyedBy: CodingKeys.self)
         try fields.encode(attempt, forKey: .attempt)
@@ -189,6 +199,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
         try fields.encode(started, forKey: .started)
         try fields.encode(ended, forKey: .ended)
         try fields.encode(reason, forKey: .reason)
+        try fields.encodeIfPresent(began, forKey: .began)
     }
 }
 
