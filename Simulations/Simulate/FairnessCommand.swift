@@ -166,7 +166,12 @@ struct FairnessCommand: AsyncParsableCommand {
             .joined(separator: " ")
     }
 
-    private func policies() throws -> [Contender] {
+    private func policies() throws -> [Contender] { try [Contender](option: policy) }
+}
+
+extension [Contender] {
+    /// Reads the value of `--policy`.
+    init(option policy: String) throws {
         var seen: Set<String> = []
         let contenders: [Contender]
         do { contenders = try [Contender](text: policy) } catch {
@@ -181,7 +186,7 @@ struct FairnessCommand: AsyncParsableCommand {
         for contender in contenders where !seen.insert(contender.text).inserted {
             throw ValidationError("--policy lists \(contender.text) twice")
         }
-        return contenders
+        self = contenders
     }
 }
 

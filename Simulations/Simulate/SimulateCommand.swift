@@ -15,6 +15,6 @@ struct SimulateCommand: AsyncParsableCommand {
             """,
         subcommands: [
             RunCommand.self, SoakCommand.self, FairnessCommand.self, StudyCommand.self,
-            ValidateCommand.self, SwimCommand.self, ScheduleCommand.self,
+            ReplayCommand.self, ValidateCommand.self, SwimCommand.self, ScheduleCommand.self,
         ])
 }

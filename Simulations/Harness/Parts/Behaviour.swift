@@ -73,7 +73,7 @@ package struct Behaviour: Hashable, Sendable {
     }
 
     private static func duration(_ seconds: String) -> Duration {
-        .nanoseconds(Int64(min(max(Double(seconds) ?? 0, 0), 1e6) * 1e9))
+        .nanoseconds(Int64(min(max(Double(seconds) ?? 0, 0), StudyTrace.secondsMax) * 1e9))
     }
 }
 

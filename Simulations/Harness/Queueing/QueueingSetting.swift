@@ -57,6 +57,8 @@ package struct PlannedJob: Sendable {
     package var user: Int
     /// The data set that a worker must have for its tasks, if any.
     package var data: StudyRun.DataSet?
+    /// How long its tasks may run, in nanoseconds; they end by then.
+    package var timeout: Int64?
 
     /// Makes a job; the indices of `services` are the numbers of its tasks.
     package init(arrived: Int64, demand: Resources, services: ArraySlice<Int64>, user: Int = 0) {

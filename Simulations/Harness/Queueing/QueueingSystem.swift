@@ -23,10 +23,18 @@ package final class QueueingSystem {
         }
     }
 
+    /// What a scheduler may know of a task that runs.
+    struct Running {
+        var demand: Resources
+        /// When its timeout ends, if it has one.
+        var deadline: Int64?
+        fileprivate var span: Int
+    }
+
     private enum Event {
         case arrival
         case message(Message)
-        case ended(job: Int, worker: Int)
+        case ended(job: Int, worker: Int, span: Int)
     }
 
     private struct Job {
@@ -47,6 +55,8 @@ package final class QueueingSystem {
         var free: Resources
         var taskCount = 0
         var waiting = Fifo()
+        /// The tasks of a plan, by deadline and then by age.
+        var running: [Running] = []
     }
 
     /// What the system consists of.
@@ -120,7 +130,8 @@ package final class QueueingSystem {
             case .message(let message):
                 scheduler.received(message, in: self)
                 release(message.job)
-            case .ended(let job, let worker):
+            case .ended(let job, let worker, let span):
+                if setting.plan != nil { workers[worker].running.removeAll { $0.span == span } }
                 giveBack(jobs[job].demand, to: worker)
                 workers[worker].taskCount -= 1
                 usage.add(-1, of: jobs[job].demand, to: jobs[job].user)
@@ -187,6 +198,18 @@ package final class QueueingSystem {
     /// Who submitted a job: an index into the setting's users.
     package func user(of job: Int) -> Int { jobs[job].user }
 
+    /// A job's place among all jobs, in the order of their arrival.
+    func number(of job: Int) -> Int { jobs[job].number }
+
+    /// How long each task of a job may run, in nanoseconds.
+    func timeout(of job: Int) -> Int64? { setting.plan?[jobs[job].number].timeout }
+
+    /// What a worker has free.
+    func free(at worker: Int) -> Resources { workers[worker].free }
+
+    /// The tasks of a plan that a worker runs, by deadline and then by age.
+    func running(at worker: Int) -> [Running] { workers[worker].running }
+
     /// The largest share of any resource of all workers that a user's tasks hold now.
     package func dominantShare(of user: Int) -> Double { usage.dominantShare(of: user) }
 
@@ -238,10 +261,19 @@ package final class QueueingSystem {
         take(jobs[job].demand, from: worker)
         workers[worker].taskCount += 1
         usage.add(1, of: jobs[job].demand, to: jobs[job].user)
+        let span = spans.count
+        if setting.plan != nil {
+            let task = Running(
+                demand: jobs[job].demand, deadline: timeout(of: job).map { now + $0 }, span: span)
+            let place = workers[worker].running.count {
+                $0.deadline ?? .max <= task.deadline ?? .max
+            }
+            workers[worker].running.insert(task, at: place)
+        }
         let end = run(job, on: worker, from: now + lead)
         jobs[job].unstarted -= 1
         jobs[job].lastEnd = max(jobs[job].lastEnd, end)
-        queue.insert(.ended(job: job, worker: worker), at: end + trail)
+        queue.insert(.ended(job: job, worker: worker, span: span), at: end + trail)
         guard jobs[job].unstarted == 0 else { return }
         let record = jobs[job]
         justStarted.append(

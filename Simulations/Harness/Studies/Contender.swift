@@ -17,6 +17,8 @@ package struct Contender: Sendable, StudyValue {
         case central
         /// The same, by priority and then by Dominant Resource Fairness.
         case centralDRF
+        /// One line with reservations and EASY backfill: `BackfillQueue`.
+        case centralEASY(BackfillQueue.Rules)
         /// One line that knows where data is, and keeps a task so long for its nodes: `DataQueue`.
         case centralData(wait: Duration)
         /// Sparrow: places at so many workers per task, bound late: `LateBinding`.
@@ -65,8 +67,8 @@ package struct Contender: Sendable, StudyValue {
     package static let policyNames = StealPolicy.all.map(\.name).joined(separator: ", ")
     /// The reference schedulers that it knows, with commas.
     package static let referenceNames =
-        "central, centralDRF, centralData, lateBinding, batchSampling, perTaskSampling, "
-        + "randomPlacement"
+        "central, centralDRF, centralEASY, centralData, lateBinding, batchSampling, "
+        + "perTaskSampling, randomPlacement"
 
     /// Arguments, and what was taken of them so far.
     private struct Arguments {
@@ -77,6 +79,12 @@ package struct Contender: Sendable, StudyValue {
             _ name: String, _ usual: Value, in range: ClosedRange<Value>
         ) throws(StudyError) -> Value {
             let value = try call.take(name, usual, in: range)
+            taken.append((name, value.text, usual.text))
+            return value
+        }
+
+        mutating func take(_ name: String, _ usual: Bool) throws(StudyError) -> Bool {
+            let value = try call.take(name, usual)
             taken.append((name, value.text, usual.text))
             return value
         }
@@ -127,6 +135,12 @@ package struct Contender: Sendable, StudyValue {
         switch arguments.call.name {
         case "central": return .central
         case "centralDRF": return .centralDRF
+        case "centralEASY":
+            var rules = BackfillQueue.Rules()
+            rules.isByShare = try arguments.take("shares", false)
+            rules.depth = try arguments.take("depth", 1, in: 1...BackfillQueue.lookAheadMax)
+            rules.packs = try arguments.take("pack", false)
+            return .centralEASY(rules)
         case "centralData":
             return .centralData(
                 wait: try arguments.take("wait", Duration.zero, in: .zero ... .seconds(3_600)))

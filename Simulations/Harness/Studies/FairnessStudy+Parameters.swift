@@ -38,6 +38,10 @@ extension FairnessStudy {
             "level of detail: whole runs the entire production core on every node; stealing runs "
                 + "the scheduler and the lock, and models table replication as a delay",
             \.fidelity),
+        StudyParameter(
+            "probe_scale", "factor",
+            "makes probes, lease renewals, repairs and housekeeping this many times rarer, so that "
+                + "virtual hours cost less", \.probeScale, in: 1...probeScaleMax),
     ]
 
     private static let tasks: [StudyParameter] = [
@@ -63,6 +67,10 @@ extension FairnessStudy {
             "run time distribution: constant, exponential, uniform, pareto(shape,spread), "
                 + "lognormal(sigma)", \.service),
         StudyParameter(
+            "timeouts", "factor",
+            "gives each job a timeout, uniform from its run time to this many times that (0 for none)",
+            \.timeoutFactor, in: 0...1_000),
+        StudyParameter(
             "job_tasks", "count", "tasks per job, submitted together", \.tasksPerJob,
             in: 1...100_000),
         StudyParameter(
@@ -80,12 +88,25 @@ extension FairnessStudy {
         StudyParameter(
             "users", "name(argument=value,…),…",
             "submitting users, each with weight (entitlement), share (of the tasks), priority, "
-                + "cpus and memory (per task; 0 uses the study's value)", nonEmpty: \.users),
+                + "preemptible, and cpus, memory and mean (per task; 0 uses the study's value)",
+            nonEmpty: \.users),
         StudyParameter(
             "trace", "path",
-            "workload file to replay; each line is submit,cpu,memory,duration,user or "
-                + "submit n mean t1 … tn",
+            "workload file to replay, in the Standard Workload Format or with lines "
+                + "submit,cpu,memory,duration,user or submit n mean t1 … tn",
             \.tracePath),
+        StudyParameter(
+            "trace_from", "duration", "time after the trace's first submission that is skipped",
+            \.tracePart.start, in: .zero ... .seconds(10_000 * 86_400)),
+        StudyParameter(
+            "trace_for", "duration", "replays the jobs submitted within this time (0 for all)",
+            \.tracePart.length, in: .zero ... .seconds(10_000 * 86_400)),
+        StudyParameter(
+            "trace_jobs", "count", "replays at most this many jobs (0 for all)",
+            \.tracePart.jobCountMax, in: 0...taskCountMax),
+        StudyParameter(
+            "trace_wide", "split, drop",
+            "what to do with a Standard Workload Format job that is wider than a node", \.wideJobs),
     ]
 
     private static let measuring: [StudyParameter] = [

@@ -33,6 +33,8 @@ package struct FairnessStudy: Sendable {
     package var meanService: Duration = .seconds(8)
     /// How unequal run times are.
     package var service = ServiceShape.exponential
+    /// A job's timeout is from 1 to this many times its run time; 0 for no timeouts.
+    package var timeoutFactor = 0.0
     /// How many tasks a job has; they are submitted together.
     package var tasksPerJob = 1
     /// How many cores a task asks for: one of these, each as often.
@@ -49,12 +51,20 @@ package struct FairnessStudy: Sendable {
     ///
     /// Whoever can read files gives what it holds to `load(trace:)`.
     package var tracePath = ""
+    /// Which of the recorded tasks are replayed.
+    package var tracePart = TracePart()
+    /// What becomes of recorded jobs that are wider than a node.
+    package var wideJobs = WideJobs.split
     /// Tasks that were recorded, instead of such as are drawn.
     package private(set) var trace: StudyTrace?
     /// What happens to machines meanwhile.
     package var incidents: [StudyIncident] = []
     /// How long nodes keep ended tasks; what they keep, they hold in memory.
     package var retention: Duration = .seconds(3_600)
+    /// How many times rarer probes, lease renewals, repairs and housekeeping are than on a real node.
+    ///
+    /// They are most of what an hour of virtual time costs, and matter only when something fails.
+    package var probeScale = 1
     /// How long packets are under way.
     package var delay = DelayRange(.microseconds(100), .microseconds(600))
     /// How long it takes to make a container and to start its program: evenly from 0.3 to 1.7 times
@@ -70,6 +80,9 @@ package struct FairnessStudy: Sendable {
     ///
     /// Source: Feitelson et al., "Theory and Practice in Parallel Job Scheduling" (1997).
     package static let serviceFloor: Duration = .seconds(1)
+
+    /// The largest `probeScale`: leases and probe intervals are then as long as the core allows.
+    package static let probeScaleMax = 30
 
     /// How many tasks a study draws at most.
     static let taskCountMax = 1_000_000
@@ -111,9 +124,19 @@ package struct FairnessStudy: Sendable {
 
     /// Takes in recorded tasks: those of the file that `tracePath` names.
     ///
+    /// Set the nodes and the trace's part first.
+    ///
     /// - Throws: A `StudyError` that names path and line.
     package mutating func load(trace text: String) throws(StudyError) {
-        do throws(StudyError) { trace = try StudyTrace(text) } catch {
+        do throws(StudyError) {
+            if SWFLog.describes(text, path: tracePath) {
+                trace = try StudyTrace(
+                    SWFLog(text), part: tracePart, nodes: (0..<nodeCount).map(capacity),
+                    wideJobs: wideJobs)
+            } else {
+                trace = try StudyTrace(text, part: tracePart)
+            }
+        } catch {
             throw error.about("trace \(tracePath)")
         }
         taskCount = trace?.taskCount ?? taskCount
@@ -137,6 +160,19 @@ package struct FairnessStudy: Sendable {
         }
         if fidelity == .stealing, dataSetCount > 0 {
             return StudyError("fidelity stealing does not support data sets; use fidelity whole")
+        }
+        if fidelity == .stealing, case .policy = policy.kind,
+            users.contains(where: \.isPreemptible)
+                || workload.tasks.contains(where: { $0.timeout != nil })
+        {
+            return StudyError(
+                "fidelity stealing does not support timeouts or preemption; use fidelity whole")
+        }
+        if probeScale > 1, !incidents.isEmpty {
+            return StudyError("probe_scale would slow the recovery from incidents; set it to 1")
+        }
+        if timeoutFactor > 0, timeoutFactor < 1 {
+            return StudyError("timeouts: use 0 for none, or a factor of at least 1")
         }
         if Set(users.map(\.name)).count < users.count {
             return StudyError("users: two users have the same name")

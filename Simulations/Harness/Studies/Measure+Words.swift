@@ -8,6 +8,9 @@ extension Measure {
         case .userJain: return "Jain's index over users"
         case .userSlowdownRatio: return "Slowdown, worst over best user"
         case .lightWaitP95: return "Light user's wait, p95"
+        case .largeWaitMean: return "Large tasks' wait, mean"
+        case .largeWaitP95: return "Large tasks' wait, p95"
+        case .smallWaitP95: return "Other tasks' wait, p95"
         default: break
         }
         var words = name.split(separator: "_").map(String.init)

@@ -42,6 +42,12 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
     case lightWaitP95 = "light_wait_p95"
     case lockRequestsPerStart = "lock_requests_per_start"
     case fetched = "fetched_per_task"
+    case largeWaitMean = "large_wait_mean"
+    case largeWaitP95 = "large_wait_p95"
+    case smallWaitP95 = "small_wait_p95"
+    case preemptions
+    case preemptionReversals = "preemption_reversals"
+    case utilisationLost = "utilisation_lost"
 
     /// What reports and files call it.
     package var name: String { rawValue }
@@ -49,16 +55,21 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
     /// In what it is counted: `s`, `share` (0…1), `ratio`, `bytes` or `count`.
     package var unit: String {
         switch self {
-        case .jain, .gini, .utilisation, .imbalance, .starved, .userJain, .claimsWasted: "share"
+        case .jain, .gini, .utilisation, .imbalance, .starved, .userJain, .claimsWasted,
+            .utilisationLost:
+            "share"
         case .busyRatio, .slowdownMean, .slowdownP50, .slowdownP95, .slowdownP99, .slowdownP999,
             .slowdownMax, .userSlowdownRatio, .shareDeviation, .shareDeviationFromCentral:
             "ratio"
         case .waitMean, .waitP50, .waitP95, .waitP99, .waitP999, .waitMax, .responseMean,
             .responseP50, .responseP95, .responseP99, .makespan, .claimDelayP50, .claimLatencyMean,
-            .claimLatencyP95, .rerunDelayMean, .rerunDelayMax, .convergence, .lightWaitP95:
+            .claimLatencyP95, .rerunDelayMean, .rerunDelayMax, .convergence, .lightWaitP95,
+            .largeWaitMean, .largeWaitP95, .smallWaitP95:
             "s"
         case .bytes, .fetched: "bytes"
-        case .lockRequests, .claims, .messages, .reruns, .lockRequestsPerStart: "count"
+        case .lockRequests, .claims, .messages, .reruns, .lockRequestsPerStart, .preemptions,
+            .preemptionReversals:
+            "count"
         }
     }
 
@@ -105,6 +116,12 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
             "highest p95 wait among users who ask for no more than their fair share"
         case .lockRequestsPerStart:
             "claim requests per granted claim until the last submission; use it for overload"
+        case .largeWaitMean, .largeWaitP95: "wait of tasks that need more than half of any node"
+        case .smallWaitP95: "wait of the other tasks, if there are large ones"
+        case .preemptions: "attempts that were stopped to make room; the warm-up counts too"
+        case .preemptionReversals:
+            "preemptions for a user within 15 minutes after that user was stopped for the victim's"
+        case .utilisationLost: "the part of utilisation that went into interrupted attempts"
         }
     }
 

@@ -6,6 +6,7 @@ extension Contender.Reference {
         switch self {
         case .central: CentralQueue()
         case .centralDRF: CentralQueue(order: .dominantShare)
+        case .centralEASY(let rules): BackfillQueue(rules)
         case .centralData(let wait): DataQueue(wait: wait)
         case .lateBinding(let ratio): LateBinding(ratio: ratio)
         case .batchSampling(let ratio): SampledPlacement(choices: ratio, isBatched: true)
@@ -56,6 +57,7 @@ extension StudyRun {
                     arrived: tasks[first].submitted, demand: tasks[first].demand,
                     services: services[first..<end], user: tasks[first].user))
             plan[plan.count - 1].data = tasks[first].data
+            plan[plan.count - 1].timeout = tasks[first].timeout
             first = end
         }
         setting.plan = plan

@@ -144,6 +144,20 @@ package struct StudyPlan: Sendable {
         return study
     }
 
+    /// For people: what is replayed of each trace, and what was left out or changed.
+    ///
+    /// It reads the traces, once for each combination of the sweeps.
+    package var traceNotes: [String] {
+        guard !traces.isEmpty else { return [] }
+        var texts: [String] = []
+        for cell in cells where cell.last?.value == policies.first?.name {
+            guard let study = try? study(of: cell), let trace = study.trace else { continue }
+            let text = "\(study.tracePath): " + trace.notes.joined(separator: "\n  ")
+            if !texts.contains(text) { texts.append(text) }
+        }
+        return texts
+    }
+
     /// Gives a parameter, or something that is varied, one value.
     ///
     /// - Throws: A `StudyError` when there is none of this name, or it does not take the value; the

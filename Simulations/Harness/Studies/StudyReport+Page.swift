@@ -23,6 +23,7 @@ extension StudyReport {
             \(StudyReport.paragraphs(plan.question, style: "lead"))
             \(facts)
             \(plan.fidelity == .stealing ? StudyReport.paragraphs(Fidelity.note, style: "note") : "")
+            \(notes.map(StudyReport.note).joined(separator: "\n"))
             </header>
             \(figures.map(section).joined(separator: "\n"))
             \(tables)
@@ -35,6 +36,11 @@ extension StudyReport {
     }
 
     // MARK: Parts
+
+    private static func note(_ text: String) -> String {
+        let lines = text.split(separator: "\n").map { Markup.escaped(String($0)) }
+        return "<p class=\"note\">\(lines.joined(separator: "<br>"))</p>"
+    }
 
     /// What was run, in a few numbers.
     private var facts: String {

@@ -4,6 +4,8 @@ package struct StudyReport: Sendable {
     package let outcome: StudyOutcome
     /// The drawings, in the order of the plan's figures.
     package let figures: [Figure]
+    /// The plan's `traceNotes`.
+    let notes: [String]
 
     /// A figure of the plan, drawn.
     package struct Figure: Sendable {
@@ -16,6 +18,7 @@ package struct StudyReport: Sendable {
     /// Draws what the plan asks for.
     package init(_ outcome: StudyOutcome) {
         self.outcome = outcome
+        notes = outcome.plan.traceNotes
         figures = outcome.plan.figures.map { figure in
             Figure(
                 plan: figure,
@@ -70,7 +73,8 @@ package struct StudyReport: Sendable {
             title: outcome.plan.title, question: outcome.plan.question,
             behaviour: StudyTrial.hexadecimal(outcome.behaviour),
             parameters: StudyReport.dictionary(outcome.plan.parameters),
-            baseline: outcome.plan.baseline, confidence: StudyOutcome.confidence,
+            notes: notes.isEmpty ? nil : notes, baseline: outcome.plan.baseline,
+            confidence: StudyOutcome.confidence,
             cells: outcome.cells.map { cell in
                 var estimates: [String: Summary.Interval] = [:]
                 var ratios: [String: Summary.Interval] = [:]
@@ -129,6 +133,8 @@ package struct StudyReport: Sendable {
         package var behaviour: String
         /// What all runs shared, besides the usual values.
         package var parameters: [String: String]
+        /// What was replayed of each trace, and what was left out or changed.
+        package var notes: [String]?
         /// The policy that others are compared with.
         package var baseline: String?
         /// How sure the intervals are.

@@ -18,6 +18,8 @@ extension StudyRun {
             span: (Double(end) / 1e9, costs.events))
         measureNodes(&result)
         measureTasks(&result, study)
+        measureSizes(&result)
+        measurePreemptions(&result)
         measureUsers(&result)
         measureFairShares(&result)
         measureCosts(&result, tasks: counted.count)

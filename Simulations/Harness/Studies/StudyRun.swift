@@ -16,6 +16,8 @@ package struct StudyRun: Sendable {
         package var submitted: Int64
         /// How long it runs on a machine of speed 1.
         package var service: Int64
+        /// How long it may run, which is all that schedulers know of its run time.
+        package var timeout: Int64?
         /// The data set that its node must have, if any.
         package var data: DataSet?
         /// When a claim on it was first granted, if one was.
@@ -124,6 +126,8 @@ package struct StudyRun: Sendable {
     package var tasks: [Task]
     /// All executions, in the order of their ends.
     package var spans: [Span] = []
+    /// The executions that were stopped to make room, in the order of their stops.
+    package var preemptions: [Preemption] = []
     /// Which nodes were not there when.
     package var absences: [Absence] = []
     /// From the beginning of the first incident to the end of the last, if there was one; to its

@@ -78,10 +78,18 @@ extension StudyTrial {
             // Users are ordered only in a backlog.
             probe.users = study.users.map { user in
                 var user = user
-                (user.cpus, user.memory) = (0, ByteCount(0))
+                (user.cpus, user.memory, user.meanService) = (0, ByteCount(0), .zero)
                 return user
             }
             (probe.coresPerNode, probe.load) = (1, 2)
+        }
+        if study.probeScale > 1 || study.timeoutFactor > 0
+            || study.users.contains(where: \.isPreemptible), study.incidents.isEmpty
+        {
+            // Room is kept, and tasks are preempted, only among long tasks of several sizes.
+            (probe.coresPerNode, probe.cpus, probe.load) = (2, [1, 1, 2], 2)
+            (probe.meanService, probe.probeScale) = (.seconds(600), FairnessStudy.probeScaleMax)
+            probe.timeoutFactor = probe.fidelity == .whole ? 3 : 0
         }
         probe.incidents = study.incidents
         for number in probe.incidents.indices {

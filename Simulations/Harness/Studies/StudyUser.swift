@@ -17,6 +17,10 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
     package var memory: ByteCount
     /// The priority of the user's tasks; higher ones start first.
     package var priority = 0
+    /// The mean run time of the user's tasks; zero for what the study says.
+    package var meanService = Duration.zero
+    /// Whether the user's tasks may be stopped for others; they then start over.
+    package var isPreemptible = false
 
     /// A user of whom nothing in particular is known.
     package init(_ name: String, weight: Double = 1, share: Double = 1) {
@@ -27,7 +31,7 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
         memory = ByteCount(0)
     }
 
-    /// `NAME(weight=1, share=1, cpus=0, memory=0, priority=0)`.
+    /// `NAME(weight=1, share=1, cpus=0, memory=0, priority=0, mean=0s, preemptible=no)`.
     package init(text: String) throws(StudyError) {
         var call = try CallText(text)
         guard !call.name.isEmpty else { throw StudyError("a user needs a name") }
@@ -38,6 +42,8 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
         memory = try call.take("memory", ByteCount(0))
         let priorities = Int(TaskSpec.priorities.lowerBound)...Int(TaskSpec.priorities.upperBound)
         priority = try call.take("priority", 0, in: priorities)
+        meanService = try call.take("mean", Duration.zero, in: .zero ... .seconds(86_400))
+        isPreemptible = try call.take("preemptible", false)
         try call.finish()
     }
 
@@ -48,7 +54,8 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
             [
                 ("weight", weight.text, "1"), ("share", share.text, "1"),
                 ("cpus", cpus.text, "0"), ("memory", memory.text, "0"),
-                ("priority", priority.text, "0"),
+                ("priority", priority.text, "0"), ("mean", meanService.text, "0s"),
+                ("preemptible", isPreemptible.text, "no"),
             ])
     }
 }

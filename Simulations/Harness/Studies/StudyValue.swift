@@ -24,6 +24,19 @@ extension Int: StudyValue {
     package var text: String { String(self) }
 }
 
+extension Bool: StudyValue {
+    /// `yes` or `no`; also `true` or `false`.
+    package init(text: String) throws(StudyError) {
+        guard ["yes", "no", "true", "false"].contains(text) else {
+            throw StudyError("'\(text)' is neither yes nor no")
+        }
+        self = text == "yes" || text == "true"
+    }
+
+    /// `yes` or `no`.
+    package var text: String { self ? "yes" : "no" }
+}
+
 extension UInt64: StudyValue {
     /// A whole number from 0.
     package init(text: String) throws(StudyError) {
@@ -56,10 +69,10 @@ extension Double: StudyValue {
 extension Duration: StudyValue {
     private static let units: [(name: String, nanoseconds: Int64)] = [
         ("h", 3_600_000_000_000), ("min", 60_000_000_000), ("ns", 1), ("us", 1_000),
-        ("ms", 1_000_000), ("s", 1_000_000_000),
+        ("ms", 1_000_000), ("s", 1_000_000_000), ("d", 86_400_000_000_000),
     ]
 
-    /// A number and a unit: `ns`, `us`, `ms`, `s`, `min` or `h`; seconds without one.
+    /// A number and a unit: `ns`, `us`, `ms`, `s`, `min`, `h` or `d`; seconds without one.
     package init(text: String) throws(StudyError) {
         let unit = Duration.units.first { text.hasSuffix($0.name) }
         let number = text.dropLast(unit?.name.count ?? 0)

@@ -17,6 +17,7 @@ package struct Workload: Sendable {
         } else {
             draw(study)
         }
+        assignTimeouts(study)
         if study.dataSetCount > 0 { assignData(study) }
     }
 
@@ -37,7 +38,7 @@ package struct Workload: Sendable {
         let times = study.arrivals.times(
             count: jobCount, interval: study.taskInterval * Double(study.tasksPerJob),
             using: &arrivals)
-        let lengths = study.service.distribution(mean: study.meanService.seconds)
+        let lengths = users.map { study.service.distribution(mean: study.meanSeconds(of: $0)) }
         tasks.reserveCapacity(taskCount)
         for (number, time) in times.enumerated() {
             let user = Workload.pick(study.users, using: &owners)
@@ -47,8 +48,30 @@ package struct Workload: Sendable {
                 tasks.append(
                     StudyRun.Task(
                         job: number, user: user, demand: demand, submitted: time,
-                        service: Int64(lengths.draw(using: &services) * 1e9)))
+                        service: Int64(lengths[user].draw(using: &services) * 1e9)))
             }
+        }
+    }
+
+    /// Gives each job a timeout, unless a trace has one for it or the study wants none.
+    ///
+    /// No task reaches its timeout, even on the slowest node, so all schedulers do the same work.
+    ///
+    /// Source: the estimates of Mu'alem and Feitelson (IEEE TPDS 2001), uniform from the run time to a
+    /// multiple of it.
+    private mutating func assignTimeouts(_ study: FairnessStudy) {
+        guard study.timeoutFactor > 0 || study.trace != nil else { return }
+        var longest = Array(repeating: Int64(0), count: (tasks.last?.job ?? 0) + 1)
+        for task in tasks { longest[task.job] = max(longest[task.job], task.service) }
+        let slowest = study.speeds.min() ?? 1
+        for (index, task) in tasks.enumerated() {
+            let needed = Double(longest[task.job]) / slowest
+            var timeout = study.trace?.jobs[task.job].timeout.map(Double.init)
+            if timeout == nil, study.timeoutFactor > 0 {
+                var random = SeededGenerator(seed: Digest.mix(UInt64(task.job), study.seed &* 3))
+                timeout = needed * (1 + random.fraction() * (study.timeoutFactor - 1))
+            }
+            tasks[index].timeout = timeout.map { Int64(min(max($0, needed + 1e9), 1e18)) }
         }
     }
 
@@ -113,6 +136,11 @@ extension FairnessStudy {
             memoryBytes: user.memory.bytes > 0 ? user.memory.bytes : bytes.bytes)
     }
 
+    /// The mean run time of a user's tasks in seconds.
+    func meanSeconds(of user: StudyUser) -> Double {
+        (user.meanService > .zero ? user.meanService : meanService).seconds
+    }
+
     /// The mean time between two tasks in seconds, so that the cluster's scarcer resource is as
     /// busy as `load` says.
     var taskInterval: Double {
@@ -124,8 +152,9 @@ extension FairnessStudy {
             let meanBytes =
                 user.memory.bytes > 0
                 ? Double(user.memory.bytes) : Statistics.mean(memory.map { Double($0.bytes) })
-            cpu += meanCPU * user.share / shares
-            bytes += meanBytes * user.share / shares
+            let length = meanSeconds(of: user) / meanService.seconds
+            cpu += meanCPU * user.share / shares * length
+            bytes += meanBytes * user.share / shares * length
         }
         var cores = 0.0
         var capacityBytes = 0.0

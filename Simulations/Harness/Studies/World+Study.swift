@@ -40,6 +40,7 @@ extension World {
         scenario.policy = policy
         scenario.retention = study.retention
         scenario.capacities = (0..<study.nodeCount).map(study.capacity)
+        scenario.probeScale = study.probeScale
         self.init(scenario)
         isStudy = true
         clients.retention = study.retention
@@ -54,7 +55,7 @@ extension World {
     }
 
     private func perform(_ study: FairnessStudy, _ run: inout StudyRun) {
-        form(within: .seconds(600))
+        form(within: .seconds(600) * study.probeScale)
         let start = now
         var before = StudyRun.Costs()
         if checker.violation == nil {
@@ -87,6 +88,7 @@ extension World {
             spec.resources = task.demand
             spec.submitter = users[task.user].name
             spec.priority = Int32(users[task.user].priority)
+            spec.timeout = task.timeout.map { .nanoseconds($0) }
             let wall = VirtualClock().wall(at: due)
             var job = Job(id: TaskID(at: wall, using: &clients.random), spec: spec)
             if let data = task.data {

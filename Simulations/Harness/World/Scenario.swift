@@ -31,6 +31,8 @@ package struct Scenario: Sendable {
     package var answerMax: Duration = .seconds(45)
     /// Timing of the nodes.
     package var profile: TimingProfile = .local
+    /// How many times rarer probes, lease renewals, repairs and housekeeping are than in the profile.
+    package var probeScale = 1
     /// When nodes claim.
     package var policy: StealPolicy = .proportional()
     /// What each node gives to tasks.

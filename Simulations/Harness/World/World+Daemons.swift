@@ -53,6 +53,10 @@ extension World {
         machine.offer = (configuration.capacity.counts, configuration.devices)
         configuration.architecture = software.architecture(of: machine.index)
         configuration.profile = scenario.profile
+        configuration.probeScale = scenario.probeScale
+        configuration.lock.leaseLength *= scenario.probeScale
+        configuration.lock.leaseLengthWithFewVoters = max(
+            configuration.lock.leaseLengthWithFewVoters, configuration.lock.leaseLength)
         configuration.policy = scenario.policy
         configuration.retention = clients.retention
         if let cap = clients.historyCap {

@@ -365,7 +365,7 @@ extension Scenario {
     }
 
     /// How often drivers report clock and pressure.
-    var reportInterval: Duration { .seconds(5) }
+    var reportInterval: Duration { .seconds(5) * probeScale }
 
     var scheme: any SignatureScheme {
         switch signatures {

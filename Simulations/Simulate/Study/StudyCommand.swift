@@ -46,18 +46,13 @@ struct StudyCommand: AsyncParsableCommand {
 
     func run() async throws {
         let plan = try plan()
-        let folder = URL(fileURLWithPath: out ?? "study-\(name)")
-        let outcome: StudyOutcome
+        let folder = out ?? "study-\(name)"
         do {
-            try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-            outcome = try await StudyRunner(
-                plan: plan, folder: folder, jobs: jobs ?? .max
-            ).run()
-            try StudyFiles(folder: folder).write(StudyReport(outcome))
+            _ = try await StudyRunner.report(on: plan, in: folder, jobs: jobs ?? .max)
         } catch let error as StudyFileError {
             throw ValidationError(error.description)
         }
-        print("written: \(folder.relativePath)/report.html, results.json, results.csv, plots/")
+        print(StudyFiles.written(to: folder))
     }
 
     private var name: String {

@@ -8,8 +8,6 @@ struct StudyFile {
 
     /// How large a file may be, in bytes.
     static let sizeBytesMax = 1 << 20
-    /// How large a file with recorded tasks may be, in bytes.
-    static let traceBytesMax = 256 << 20
     /// How many plots a study asks for at most.
     static let plotsMax = 40
     /// How many policies it compares at most.
@@ -64,10 +62,6 @@ struct StudyFile {
         }
     }
 
-    private func content() throws -> String {
-        try StudyFile.content(of: path, sizeBytesMax: StudyFile.sizeBytesMax)
-    }
-
     /// Recorded tasks, by the paths that name them: below the study's own folder.
     private func traces(of plan: StudyPlan) throws -> [String: String] {
         let named =
@@ -77,13 +71,13 @@ struct StudyFile {
         var traces: [String: String] = [:]
         for name in named where !name.isEmpty && traces[name] == nil {
             let file = URL(fileURLWithPath: name, relativeTo: folder)
-            traces[name] = try StudyFile.content(
-                of: file.path, sizeBytesMax: StudyFile.traceBytesMax)
+            traces[name] = try TraceFile(path: file.path).text()
         }
         return traces
     }
 
-    private static func content(of path: String, sizeBytesMax: Int) throws -> String {
+    private func content() throws -> String {
+        let sizeBytesMax = StudyFile.sizeBytesMax
         guard let data = FileManager.default.contents(atPath: path) else {
             throw StudyFileError(file: path, line: nil, message: "cannot read the file")
         }

@@ -6,6 +6,12 @@ struct StudyFiles {
     /// Where they go.
     let folder: URL
 
+    /// Tells people where they are.
+    static func written(to path: String) -> String {
+        let folder = URL(fileURLWithPath: path).relativePath
+        return "written: \(folder)/report.html, results.json, results.csv, plots/"
+    }
+
     /// Writes them all; plots of earlier reports are taken away.
     func write(_ report: StudyReport) throws {
         let encoder = JSONEncoder()

@@ -13,12 +13,23 @@ struct StudyRunner {
     /// The results file's name in the folder.
     static let fileName = "runs.jsonl"
 
+    /// Runs a study, and writes its report into a folder.
+    static func report(on plan: StudyPlan, in path: String, jobs: Int) async throws -> StudyReport {
+        let folder = URL(fileURLWithPath: path)
+        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        let report = StudyReport(
+            try await StudyRunner(plan: plan, folder: folder, jobs: jobs).run())
+        try StudyFiles(folder: folder).write(report)
+        return report
+    }
+
     /// Runs all that is not in the results file yet.
     ///
     /// - Returns: All runs of the study.
     /// - Throws: A `StudyFileError` when the results file does not take them, a failure with exit
     ///   code 1 when a run broke a promise.
     func run() async throws -> StudyOutcome {
+        for note in plan.traceNotes { say("\(note)\n") }
         let behaviour = StudyTrial.behaviour
         let store = try StudyStore(
             path: folder.appendingPathComponent(StudyRunner.fileName).relativePath)

@@ -66,6 +66,8 @@ extension TableConfiguration {
     init(of configuration: NodeConfiguration) {
         self.init(retention: configuration.retention)
         history = configuration.history
+        repairInterval *= configuration.probeScale
+        rangesInterval *= configuration.probeScale
         newerFields = configuration.newerFields
         mutation = configuration.tableMutation
     }
@@ -74,6 +76,9 @@ extension TableConfiguration {
 extension GossipConfiguration {
     init(of configuration: NodeConfiguration) {
         self.init(profile: configuration.profile)
+        probeInterval *= configuration.probeScale
+        exchangeInterval *= configuration.probeScale
+        reconnectInterval *= configuration.probeScale
         mutation = configuration.gossipMutation
     }
 }

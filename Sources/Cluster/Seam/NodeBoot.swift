@@ -106,6 +106,10 @@ package struct NodeConfiguration: Sendable {
     package var takesTasks: Bool = true
     /// The numbers of the lock; those that suit the profile unless a test sets others.
     package var lock: LockConfiguration
+    /// How many times rarer probes and the table's repairs are than the profile says.
+    ///
+    /// Anything but 1 is for simulations of many hours in which nothing fails.
+    package var probeScale = 1
     /// From how many nodes ever admitted on people are warned that a cluster admits only so many;
     /// three quarters of them, so that there is time to found another one.
     package var admittedWarned: Int = Membership.admittedMax / 4 * 3

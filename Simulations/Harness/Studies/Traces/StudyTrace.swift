@@ -2,7 +2,8 @@ package import Model
 
 /// Tasks that somebody has recorded, as text.
 ///
-/// Two formats are known. CSV: `submit,cpu,memory,duration,user`, a task each line: seconds, cores,
+/// Beside the Standard Workload Format (`SWFLog`), two are known.
+/// CSV: `submit,cpu,memory,duration,user`, a task each line: seconds, cores,
 /// bytes (or with K, M, G, T), seconds, a name; a first line with these words may stand before them.
 /// Sparrow's: `submit n mean t1 … tn`, a job each line: seconds, how many tasks, seconds on average,
 /// seconds each. Empty lines and lines that begin with `#` are passed over.
@@ -17,6 +18,8 @@ package struct StudyTrace: Sendable {
         package var demand: Resources?
         /// Who submits it; empty when nobody is named.
         package var user: String
+        /// How long its tasks may run, in nanoseconds, if that was recorded.
+        package var timeout: Int64?
 
         /// Makes a job.
         package init(submitted: Int64, services: [Int64], demand: Resources?, user: String) {
@@ -31,17 +34,37 @@ package struct StudyTrace: Sendable {
     package private(set) var jobs: [Job] = []
     /// How many tasks they have together.
     package private(set) var taskCount = 0
+    /// For people: how much is replayed, and what was left out or changed.
+    package private(set) var notes: [String] = []
 
     /// How many tasks a trace may have.
     package static let taskCountMax = 1_000_000
     /// The latest submission and the longest run time, in seconds.
     package static let secondsMax = 1e8
 
-    /// Reads a trace.
+    /// Fits a part of a log to the given nodes.
+    ///
+    /// - Throws: A `StudyError` when that leaves no job, or too many.
+    init(_ log: SWFLog, part: TracePart, nodes: [Resources], wideJobs: WideJobs) throws(StudyError)
+    {
+        let largest = nodes.max { ($0.cpuMillis, $0.memoryBytes) < ($1.cpuMillis, $1.memoryBytes) }
+        let replay = try SWFReplay(log, part: part, node: largest ?? .zero, wideJobs: wideJobs)
+        try keep(replay.jobs, of: log.records.count, replay.changes)
+        let cores = nodes.reduce(0) { $0 + Int($1.cpuMillis / 1_000) }
+        guard log.nodeCount ?? nodes.count != nodes.count || log.processorCount ?? cores != cores
+        else { return }
+        let header = [("MaxNodes", log.nodeCount), ("MaxProcs", log.processorCount)]
+            .compactMap { name, count in count.map { "\(name) \($0)" } }
+        notes.append(
+            "the header has \(header.joined(separator: " and ")); the replay has \(nodes.count) "
+                + "nodes with \(cores) cores in all")
+    }
+
+    /// Reads a trace in CSV or in Sparrow's format.
     ///
     /// - Throws: A `StudyError` that names the first line which is wrong.
     package init(
-        _ text: String, taskCountMax: Int = StudyTrace.taskCountMax
+        _ text: String, part: TracePart = TracePart(), taskCountMax: Int = StudyTrace.taskCountMax
     ) throws(StudyError) {
         var isTable: Bool?
         for (number, row) in text.split(
@@ -69,8 +92,31 @@ package struct StudyTrace: Sendable {
         jobs = jobs.enumerated().sorted {
             ($0.element.submitted, $0.offset) < ($1.element.submitted, $1.offset)
         }.map(\.element)
-        let first = jobs[0].submitted
+        var taken: [Job] = []
+        for job in jobs
+        where part.contains(.nanoseconds(job.submitted - jobs[0].submitted), taken: taken.count) {
+            taken.append(job)
+        }
+        var changes = TraceChanges()
+        changes.count(.outside, times: jobs.count - taken.count)
+        try keep(taken, of: jobs.count, changes)
+    }
+
+    /// Makes these sorted jobs the trace's, timed from the first.
+    private mutating func keep(
+        _ taken: [Job], of count: Int, _ changes: TraceChanges
+    ) throws(StudyError) {
+        guard let first = taken.first?.submitted else {
+            throw StudyError("no job is left to replay (\(changes.notes.joined(separator: "; ")))")
+        }
+        jobs = taken
         for place in jobs.indices { jobs[place].submitted -= first }
+        taskCount = jobs.reduce(0) { $0 + $1.services.count }
+        let hours = Format.fixed(Double(jobs[jobs.count - 1].submitted) / 3.6e12, 1)
+        let summary =
+            "\(Format.count(jobs.count)) of \(Format.count(count)) jobs are replayed, as "
+            + "\(Format.count(taskCount)) tasks submitted over \(hours) hours"
+        notes = [summary] + changes.notes
     }
 
     private static func row(_ line: Substring) throws(StudyError) -> Job {

@@ -1,0 +1,158 @@
+import Model
+
+/// One queue before all workers, with EASY backfill.
+///
+/// Tasks start in order. The first that fits nowhere gets a reservation on the worker where timeouts
+/// promise room soonest. A later task may use that worker only if its own timeout ends by then, or if
+/// the reserved task does not need its room. The queue knows timeouts, never run times, and stops no
+/// task.
+///
+/// Source: Lifka, "The ANL/IBM SP Scheduling System" (1995), as given by Mu'alem and Feitelson (IEEE
+/// TPDS 2001). Their jobs take any processors of one machine; here a task must fit on one worker.
+package struct BackfillQueue: ReferenceScheduler {
+    /// The choices that the algorithm leaves open.
+    package struct Rules: Hashable, Sendable {
+        /// Whether the user with the smallest dominant share goes first within a priority, and not
+        /// the oldest task.
+        package var isByShare = false
+        /// How many waiting tasks get a reservation, each on a worker of its own; EASY has one.
+        package var depth = 1
+        /// Whether a task goes to the most loaded worker that has room, and not to the least loaded.
+        package var packs = false
+
+        /// Makes the rules of plain EASY.
+        package init() {}
+    }
+
+    /// Room that is promised to a waiting task.
+    private struct Reservation {
+        /// When timeouts make the room free; `nil` if a task without one is in the way.
+        var start: Int64?
+        /// What the worker will have to spare then.
+        var spare: Resources
+    }
+
+    /// Jobs in the order of their arrival, each as often as it has waiting tasks.
+    private struct Line {
+        /// Whose they are; without shares, the first user with their priority.
+        var user: Int
+        var jobs: [Int] = []
+        /// How many of them the current pass has left waiting.
+        var passed = 0
+    }
+
+    /// How many tasks one pass leaves waiting before it ends, so that a long backlog stays affordable.
+    package static let lookAheadMax = 1_000
+
+    private let rules: Rules
+    private var lines: [Line] = []
+
+    /// Makes the scheduler.
+    package init(_ rules: Rules = Rules()) {
+        self.rules = rules
+    }
+
+    /// The job's tasks join the queue.
+    package mutating func arrived(_ job: Int, in system: QueueingSystem) {
+        let (user, users) = (system.user(of: job), system.setting.users)
+        let known = lines.firstIndex {
+            rules.isByShare ? $0.user == user : users[$0.user].priority == users[user].priority
+        }
+        if known == nil { lines.append(Line(user: user)) }
+        lines[known ?? lines.count - 1].jobs += repeatElement(job, count: system.unstarted(of: job))
+        schedule(system)
+    }
+
+    /// Reservations are made anew, since a task may have ended before its timeout.
+    package mutating func slotFreed(at worker: Int, in system: QueueingSystem) { schedule(system) }
+
+    /// Goes through the queue once, and starts what may start.
+    private mutating func schedule(_ system: QueueingSystem) {
+        var reservations: [Int: Reservation] = [:]
+        var open = (0..<system.setting.workerCount).filter { system.free(at: $0).cpuMillis > 0 }
+        var passed = 0
+        while !open.isEmpty, passed < BackfillQueue.lookAheadMax, let line = nextLine(system) {
+            let job = lines[line].jobs[lines[line].passed]
+            guard let worker = worker(for: job, among: open, reservations, system) else {
+                lines[line].passed += 1
+                passed += 1
+                if reservations.count < rules.depth { reserve(for: job, &reservations, system) }
+                continue
+            }
+            if let kept = reservations[worker], !endsInTime(job, for: kept, system) {
+                reservations[worker]?.spare = kept.spare.left(after: system.demand(of: job))
+            }
+            lines[line].jobs.remove(at: lines[line].passed)
+            system.start(job, on: worker, lead: system.delay, trail: system.delay)
+            if system.free(at: worker).cpuMillis == 0 { open.removeAll { $0 == worker } }
+        }
+        lines.removeAll { $0.jobs.isEmpty }
+        for line in lines.indices { lines[line].passed = 0 }
+    }
+
+    /// The line of the first task that this pass has not looked at.
+    private func nextLine(_ system: QueueingSystem) -> Int? {
+        var first: (line: Int, key: (Int, Double, Int))?
+        for (place, line) in lines.enumerated() where line.passed < line.jobs.count {
+            let user = system.setting.users[line.user]
+            let share = rules.isByShare ? system.dominantShare(of: line.user) / user.weight : 0
+            let key = (-user.priority, share, system.number(of: line.jobs[line.passed]))
+            if first.map({ key < $0.key }) ?? true { first = (place, key) }
+        }
+        return first?.line
+    }
+
+    /// The best worker on which a task can start without delaying a reservation.
+    private func worker(
+        for job: Int, among open: [Int], _ reservations: [Int: Reservation],
+        _ system: QueueingSystem
+    ) -> Int? {
+        func rank(_ worker: Int) -> (Double, Double) {
+            (-system.speed(of: worker), system.load(of: worker) * (rules.packs ? -1 : 1))
+        }
+        return open.filter { worker in
+            guard system.hasRoom(for: job, at: worker) else { return false }
+            guard let kept = reservations[worker] else { return true }
+            return endsInTime(job, for: kept, system)
+                || system.demand(of: job).fits(within: kept.spare)
+        }.min { rank($0) < rank($1) }
+    }
+
+    private func endsInTime(_ job: Int, for kept: Reservation, _ system: QueueingSystem) -> Bool {
+        guard let start = kept.start, let timeout = system.timeout(of: job) else { return false }
+        return system.now + timeout <= start
+    }
+
+    /// Reserves the worker with the earliest promise; without any promise, the least loaded.
+    private func reserve(
+        for job: Int, _ reservations: inout [Int: Reservation], _ system: QueueingSystem
+    ) {
+        var best: (worker: Int, kept: Reservation, key: (Int64, Double))?
+        for worker in 0..<system.setting.workerCount where reservations[worker] == nil {
+            guard let kept = reservation(of: system.demand(of: job), on: worker, system) else {
+                continue
+            }
+            let key = (kept.start ?? .max, system.load(of: worker))
+            if best.map({ key < $0.key }) ?? true { best = (worker, kept, key) }
+        }
+        if let best { reservations[best.worker] = best.kept }
+    }
+
+    /// When a worker has room for a demand at the latest; `nil` if it is too small.
+    ///
+    /// Tasks without a timeout are taken to end oldest first. So one that starts in spare room never
+    /// comes to stand in the way.
+    private func reservation(
+        of demand: Resources, on worker: Int, _ system: QueueingSystem
+    ) -> Reservation? {
+        var free = system.free(at: worker)
+        var start: Int64? = system.now
+        for task in system.running(at: worker) {
+            if demand.fits(within: free), start == nil || task.deadline != start { break }
+            free = free + task.demand
+            start = task.deadline
+        }
+        guard demand.fits(within: free) else { return nil }
+        return Reservation(start: start, spare: free.left(after: demand))
+    }
+}

@@ -1,0 +1,66 @@
+import Model
+
+/// What kept room and preemption did: the waits of large tasks, and who was stopped for whom.
+extension StudyRun {
+    /// An execution that was stopped to make room.
+    package struct Preemption: Hashable, Sendable {
+        /// The task that was stopped.
+        package var victim: Int
+        /// The task that got its room.
+        package var winner: Int
+        /// When the stop began.
+        package var time: Int64
+
+        /// Makes a preemption.
+        package init(victim: Int, winner: Int, time: Int64) {
+            self.victim = victim
+            self.winner = winner
+            self.time = time
+        }
+    }
+
+    /// Two users stop each other in turn if the second stop comes within so long of the first.
+    ///
+    /// It is longer than the ten minutes for which the core protects a task that has just started.
+    static let reversalWindow: Duration = .seconds(900)
+
+    /// Measures the waits of large tasks and of the others, if there are large ones.
+    func measureSizes(_ result: inout FairnessResult) {
+        let sizes = Set(capacities)
+        var (large, small): ([Double], [Double]) = ([], [])
+        for task in tasks where task.submitted >= warmUpEnd {
+            guard let started = task.started else { continue }
+            let wait = Double(started - task.submitted) / 1e9
+            let isLarge = sizes.allSatisfy { task.demand.dominantShare(of: $0) > 0.5 }
+            if isLarge { large.append(wait) } else { small.append(wait) }
+        }
+        guard !large.isEmpty else { return }
+        result.measures[.largeWaitMean] = Statistics.mean(large)
+        result.measures[.largeWaitP95] = Statistics.quantile(0.95, of: large.sorted())
+        guard !small.isEmpty else { return }
+        result.measures[.smallWaitP95] = Statistics.quantile(0.95, of: small.sorted())
+    }
+
+    /// Counts preemptions and the work that they cost, if any task allows them.
+    func measurePreemptions(_ result: inout FairnessResult) {
+        guard tasks.contains(where: { users[$0.user].isPreemptible }) else { return }
+        var lastStops: [[Int]: Int64] = [:]
+        var reversals = 0
+        for stop in preemptions {
+            let (loser, gainer) = (tasks[stop.victim].user, tasks[stop.winner].user)
+            guard loser != gainer else { continue }
+            if let last = lastStops[[gainer, loser]],
+                stop.time - last <= StudyRun.reversalWindow.nanoseconds
+            {
+                reversals += 1
+            }
+            lastStops[[loser, gainer]] = stop.time
+        }
+        result.measures[.preemptions] = Double(preemptions.count)
+        result.measures[.preemptionReversals] = Double(reversals)
+        let interrupted = spans.lazy.filter { $0.to != tasks[$0.task].ended }
+        result.measures[.utilisationLost] = meanShares(
+            interrupted.map { ($0.task, $0.from, $0.to) }
+        ).reduce(0) { $0 + $1.cpu }
+    }
+}
