@@ -48,6 +48,10 @@ struct RunCommand: AsyncParsableCommand {
     @OptionGroup var common: CommonOptions
     @Flag(name: [.customShort("d"), .long], help: "Print the task ID and exit without waiting.")
     var detach = false
+    @Option(
+        help: ArgumentHelp(
+            "Write the task ID to this file as soon as the task is accepted.", valueName: "file"))
+    var idFile: String?
     @Option(help: .pull)
     var pull: PullPolicy?
     @Option(help: .ack)
@@ -72,6 +76,7 @@ struct RunCommand: AsyncParsableCommand {
             let connection = try Connection(common.node)
             let spec = try spec()
             let terminal = try terminal()
+            let idFile = try idFile.map(IDFile.init)
             // Before signals are caught: Ctrl-C ends the client, and with it the pull or the upload.
             var (id, submission) = try await prepare(spec, connection)
             let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
@@ -81,6 +86,7 @@ struct RunCommand: AsyncParsableCommand {
                 : SignalForwarder(
                     task: id, runsAgain: runsAgain, isArray: array.isGiven, terminal: terminal)
             let reply = try await submission.submit()
+            idFile?.write(reply.task.id)
             if let notice = reply.notice { Output.error("client: \(notice)") }
             if let start = StartTime.notice(for: spec, now: .now) {
                 Output.error("client: \(start)")

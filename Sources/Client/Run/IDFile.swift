@@ -1,0 +1,27 @@
+import Glibc
+
+/// The file of `--id-file`, from which a program learns the ID of an attached task.
+///
+/// It is opened before the submission, so that a wrong path leaves no task.
+struct IDFile {
+    private let path: String
+    private let descriptor: Int32
+
+    init(path: String) throws {
+        self.path = RunLine.quoted(path)
+        descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o666)
+        guard descriptor >= 0 else {
+            throw ClientFailure(run: "--id-file: cannot write \(self.path): \(Self.lastError)")
+        }
+    }
+
+    /// Writes one line and closes the file; the task runs whether or not that works.
+    func write(_ id: String) {
+        defer { close(descriptor) }
+        let line = Array("\(id)\n".utf8)
+        guard Glibc.write(descriptor, line, line.count) != line.count else { return }
+        Output.error("client: cannot write the ID \(id) to \(path): \(Self.lastError)")
+    }
+
+    private static var lastError: String { String(cString: strerror(errno)) }
+}
