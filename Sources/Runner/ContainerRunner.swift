@@ -32,6 +32,7 @@ package final class ContainerRunner: @unchecked Sendable {
     private let resources: ContainerResources
     private let meter = UsageMeter()
     private let work: ContainerWork
+    private let checkpoints: ContainerCheckpoints
     private let unpacked: UnpackedTrees
     private let logs: ContainerLogs
     private let rotator: LogRotator
@@ -69,6 +70,10 @@ package final class ContainerRunner: @unchecked Sendable {
         blobs.space.takeSpace(from: unpacked)
         work = try ContainerWork(
             bundles: bundles, quota: quota, blobs: blobs, trees: unpacked, storing: storing)
+        checkpoints = ContainerCheckpoints(
+            packer: CheckpointPacker(
+                blobs: blobs, limit: storing, sizeBytesMax: WorkOutputs.sizeBytesMax(in: data)),
+            processes: processes)
         watcher = try ContainerWatcher(exits: "\(run)/exits")
         let life: @Sendable (ContainerID) -> ContainerLife = table.life
         let packer = LogPacker(blobs: blobs, limit: storing)
@@ -199,6 +204,7 @@ package final class ContainerRunner: @unchecked Sendable {
         watcher.stop()
         resources.watch?.stop()
         sessions.endAll()
+        checkpoints.endAll()
         tell.finish()
         logs.releaseReaders()
         guardian.release()
@@ -293,6 +299,21 @@ package final class ContainerRunner: @unchecked Sendable {
         }
     }
 
+    /// Stores a container's checkpoint folder, if it is known to be whole; returns at once.
+    ///
+    /// The handler is called in every case. Later commands for the container wait for a final one.
+    package func storeCheckpoint(
+        of id: ContainerID, _ request: CheckpointRequest,
+        _ handler: @escaping @Sendable (CheckpointResult) -> Void
+    ) {
+        guard request.occasion != .periodic else {
+            return checkpoints.storePeriodic(id, request, handler)
+        }
+        (table.queuePastCreation(of: id) ?? DispatchQueue(label: "magpie.outputs")).async {
+            [self] in handler(checkpoints.storeFinal(paths(id), request))
+        }
+    }
+
     /// Stores files of a container's `/work` as they are at the moment; returns at once.
     ///
     /// With a path: all at or below it. Without: the outputs so far. It also works for a removed
@@ -316,6 +337,7 @@ package final class ContainerRunner: @unchecked Sendable {
     private func handle(_ event: ContainerLife.Event, _ id: ContainerID) {
         guard let action = table.handle(event, of: id) else { return }
         let paths = paths(id)
+        if case .perform(let command) = action { checkpoints.willPerform(command, on: paths) }
         switch action {
         case .perform(.create(let spec, let devices)): create(paths, spec, devices)
         case .perform(.start): start(paths)
@@ -379,6 +401,7 @@ package final class ContainerRunner: @unchecked Sendable {
             runtime.destroy(paths)
             return end(paths, .failed(ContainerFailure("\(error)")))
         }
+        checkpoints.begin(paths)
         tell.yield((id, .started))
         // A short program may be over by now: its exit file was seen before the start was told.
         if Files.exists(paths.exitFile) { handle(.exitFileAppeared, id) }
@@ -396,6 +419,7 @@ package final class ContainerRunner: @unchecked Sendable {
             hostRoot.adopt(id)
             watcher.watch(id, log: paths.log, monitor: monitor)
             sessions.adopt(paths)
+            checkpoints.begin(paths)
             // It may have ended between the look at the exit file and the watch.
             if Files.exists(paths.exitFile) { enqueue(.exitFileAppeared, id) }
         }
@@ -421,6 +445,7 @@ package final class ContainerRunner: @unchecked Sendable {
     private func remove(_ paths: ContainerPaths) {
         let id = paths.id
         sessions.end(of: id)
+        checkpoints.forget(id)
         guard !devices.areStuck(in: paths) else {
             return pool.asyncAfter(deadline: .now() + Self.removalRetrySeconds) { [weak self] in
                 self?.perform(id, .remove)
@@ -438,5 +463,6 @@ package final class ContainerRunner: @unchecked Sendable {
         resources.release(id)
         rotator.endReserve(of: id)
         watcher.forget(id)
+        checkpoints.end(id)
     }
 }

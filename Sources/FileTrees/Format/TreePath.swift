@@ -20,6 +20,12 @@ package struct TreePath: Hashable, Comparable, Sendable, CustomStringConvertible
         }
     }
 
+    /// Takes the `bytes` of an entry's path; `nil` if they are not such a path.
+    package init?(valid bytes: [UInt8]) {
+        guard TreePath.isValid(bytes) else { return nil }
+        self.bytes = bytes
+    }
+
     init(unchecked bytes: [UInt8]) {
         self.bytes = bytes
     }

@@ -77,6 +77,8 @@ package struct PackOptions {
     package var cache: UploadCache?
     /// Those of the cache's blobs that the receiver has.
     package var presentBlobs: Set<BlobDigest> = []
+    /// Files that can change while their status stays, which the cache must not supply.
+    package var uncachedPaths: Set<TreePath> = []
     /// The modification time that every folder gets instead of its own, since 1970.
     package var folderNanoseconds: Int64?
     /// Whether the result lists `looseLinks`.

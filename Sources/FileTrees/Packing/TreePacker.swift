@@ -43,6 +43,7 @@ private final class EntryPacker {
     private let splitter = FileSplitter()
     private let cache: StampReader?
     private let presentBlobs: Set<BlobDigest>
+    private let uncachedPaths: Set<TreePath>
     private var latestPresent: BlobDigest?
     private let isUntrusted: Bool
     private let folderNanoseconds: Int64?
@@ -57,6 +58,7 @@ private final class EntryPacker {
         cache =
             options.presentBlobs.isEmpty ? nil : options.cache.map { StampReader(path: $0.path) }
         presentBlobs = options.presentBlobs
+        uncachedPaths = options.uncachedPaths
         isUntrusted = options.isUntrusted
         folderNanoseconds = options.folderNanoseconds
         meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
@@ -109,7 +111,8 @@ private final class EntryPacker {
 
     private func reuse(_ item: WalkItem, as entry: TreeEntry) throws -> Bool {
         guard let stamp = cache?.stamp(of: item.path), stamp.status == item.status,
-            stamp.isComplete, stamp.extents.allSatisfy(isPresent)
+            stamp.isComplete, stamp.extents.allSatisfy(isPresent),
+            !uncachedPaths.contains(item.path)
         else { return false }
         try builder.add(entry, status: item.status, isReusable: true)
         for extent in stamp.extents { try builder.add(extent) }
@@ -139,7 +142,8 @@ private final class EntryPacker {
         var entry = entry
         (entry.mode, entry.modifiedNanoseconds) = (status.mode, status.modifiedNanoseconds)
         // An edit in the tick of the last one would leave the status as it is (Git's "racily clean").
-        let isReusable = FileClock.hasPassed(status.changedNanoseconds)
+        let isReusable =
+            FileClock.hasPassed(status.changedNanoseconds) && !uncachedPaths.contains(item.path)
         try builder.add(entry, status: status, isReusable: isReusable)
         let sizeBytes = status.sizeBytes
         var pieces: [Piece] = []

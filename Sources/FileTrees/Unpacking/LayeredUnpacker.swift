@@ -27,6 +27,7 @@ package final class LayeredUnpacker {
     ///   - manifest: The tree.
     ///   - path: The part to take, which keeps its place; if it is a link, its target comes too.
     ///   - exclusions: Files and links to leave out.
+    ///   - omitted: A folder to leave out without counting it, since another tree brings it.
     ///   - suffix: Is added to the name of an entry that differs from the one in its place. Without
     ///     a suffix, such an entry is left out.
     ///   - source: Has the tree's blobs.
@@ -36,11 +37,12 @@ package final class LayeredUnpacker {
     @discardableResult
     package func add(
         _ manifest: TreeManifest, below path: TreePath = .root,
-        except exclusions: Set<TreePath> = [], suffix: String?, from source: some BlobSource,
-        admit: (TreeProgress) throws -> Void = { _ in }
+        except exclusions: Set<TreePath> = [], omitting omitted: TreePath? = nil, suffix: String?,
+        from source: some BlobSource, admit: (TreeProgress) throws -> Void = { _ in }
     ) throws -> Bool {
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
         try meter.add()
+        guard omitted?.contains(path) != true else { return false }
         var part = DownloadGlobs(path: path)
         if !path.isRoot, let route = try LinkResolver(manifest, from: source).resolve(path),
             let link = route.links.first, !route.end.contains(link)
@@ -58,7 +60,7 @@ package final class LayeredUnpacker {
             if suffix == nil { displaced.add(clash) } else { renamed.add(clash) }
         }
         try reader.read { entry in
-            guard
+            guard omitted?.contains(entry.path) != true,
                 path.isRoot
                     || part.decision(on: entry.path, isFolder: entry.kind == .folder) != .skip
             else { return false }

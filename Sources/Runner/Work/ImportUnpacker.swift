@@ -27,9 +27,17 @@ struct ImportUnpacker {
         let path = try TreePath(imported.path)
         let shortID = String(imported.parent.description.suffix(Self.shortIDLength))
         var hasMatch = path.isRoot
+        let folder = try imported.checkpoint.map { try TreePath($0.folder) }
+        if let tree = imported.checkpoint?.tree,
+            try add(OutputPart(tree: tree), below: path, suffix: ".task-\(shortID)", admit: admit)
+        {
+            hasMatch = true
+        }
         for part in imported.parts {
             let suffix = ".task-" + (part.firstIndex.map { "\($0)" } ?? shortID)
-            if try add(part, below: path, suffix: suffix, admit: admit) { hasMatch = true }
+            if try add(part, below: path, omitting: folder, suffix: suffix, admit: admit) {
+                hasMatch = true
+            }
         }
         guard hasMatch else {
             throw WorkInputs.Failure.task(
@@ -75,7 +83,8 @@ struct ImportUnpacker {
     }
 
     private func add(
-        _ part: OutputPart, below path: TreePath, suffix: String?,
+        _ part: OutputPart, below path: TreePath, omitting omitted: TreePath? = nil,
+        suffix: String?,
         admit: (TreeProgress) throws -> Void
     ) throws -> Bool {
         let reader = try blobs.reader(of: part.tree)
@@ -85,7 +94,8 @@ struct ImportUnpacker {
         let isLarge = manifest.tree.sizeBytes > LargeJobLimit.smallSizeBytesMax
         let source: any BlobSource = isLarge ? ReadAhead(reader) : reader
         return try layers.add(
-            manifest, below: path, except: replaced, suffix: suffix, from: source, admit: admit)
+            manifest, below: path, except: replaced, omitting: omitted, suffix: suffix,
+            from: source, admit: admit)
     }
 }
 
@@ -93,6 +103,6 @@ extension WorkFolder {
     /// Holds `inputNotice`.
     var inputNoticeFile: String { "\(directory)/notice" }
 
-    /// What the user must know about how parents' outputs were unpacked.
+    /// What the user must know about how parents' outputs and a checkpoint were unpacked.
     var inputNotice: String? { Files.text(inputNoticeFile) }
 }

@@ -78,6 +78,9 @@ struct InputLayers {
         name.list(imports) { writer, imported in
             imported.parent.encode(into: &writer)
             writer.list([imported.path, imported.overwritten ?? ""]) { $0.string($1) }
+            writer.list(imported.checkpoint.map { [$0.folder, $0.tree.hex] } ?? []) {
+                $0.string($1)
+            }
             writer.varint(UInt64(imported.omittedMemberCount))
             writer.list(imported.parts) { writer, part in
                 writer.signed(part.firstIndex.map(Int64.init) ?? -1)

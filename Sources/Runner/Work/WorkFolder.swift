@@ -59,7 +59,7 @@ struct WorkFolder: Sendable {
         try Files.write(Array(layers.map { $0 + "\0" }.joined().utf8), to: layersFile)
     }
 
-    /// Makes the working directory and the parents of mount points, and records the mount points.
+    /// Makes the working directory, the checkpoint folder and the parents of mount points, and records them.
     ///
     /// The runtime would make those folders too, but for root instead of the task's user.
     func finish(_ plan: ContainerPlan) throws(RunnerError) {
@@ -67,14 +67,19 @@ struct WorkFolder: Sendable {
             .compactMap(plan.pathInWork)
         let start = plan.spec.workingDirectory.flatMap(plan.tree.resolve).flatMap(plan.pathInWork)
         let user = plan.account.user
-        for names in mountPoints.map({ Array($0.dropLast()) }) + [start ?? []] {
-            // The plan has resolved all links. The runtime reports whatever cannot be made.
+        // The inputs have no say in a checkpoint that was restored.
+        let checkpoint = plan.spec.checkpoint.flatMap {
+            $0.start == nil ? Files.components($0.folder) : nil
+        }
+        for names in mountPoints.map({ Array($0.dropLast()) }) + [start ?? [], checkpoint ?? []] {
+            // No link is followed. The runtime reports whatever cannot be made.
             var made: [(path: String, input: stat)] = []
             for depth in names.indices {
                 let inside = Files.path(names[...depth])
                 // An overlay shows the upper folder's mode and time, so those of an input are copied.
                 let input = plan.work?.source.flatMap { Files.status($0 + inside) }
                 if let input, input.st_mode & S_IFMT != S_IFDIR { break }
+                if let own = Files.status(root + inside), own.st_mode & S_IFMT != S_IFDIR { break }
                 guard mkdir(root + inside, 0o755) == 0 else { continue }
                 _ = chown(root + inside, user.user, user.group)
                 chmod(root + inside, input?.st_mode ?? 0o755)
@@ -83,6 +88,9 @@ struct WorkFolder: Sendable {
             for (path, input) in made {
                 utimensat(AT_FDCWD, path, [input.st_atim, input.st_mtim], 0)
             }
+        }
+        if let spec = plan.spec.checkpoint, let target = plan.work?.target {
+            try CheckpointFolder.record(spec, in: self, mountPoint: Files.path(target))
         }
         let record = mountPoints.map { $0.joined(separator: "/") + "\0" }.joined()
         try Files.write(Array(record.utf8), to: mountsFile)
@@ -103,20 +111,29 @@ struct WorkFolder: Sendable {
         var options = PackOptions()
         options.progress = { ticket.admit($0) }
         options.sizeBytesMax = sizeBytesMax
-        let layers = inputLayers
-        // Most members of an array change nothing, which takes no mount to see.
-        if layers.isEmpty || selection == nil && Files.names(in: root).isEmpty {
-            return try pack(
-                selection, of: root, .changed(baseline: baseline), into: writer, options)
+        func pack(_ top: String, changes: PackSelection) throws -> FileTree {
+            options.selection = try LinkTargets(in: top, changes: changes)
+                .adding(to: selection ?? changes)
+            return try self.pack(top, into: writer, options)
         }
+        // Most members of an array change nothing, which takes no mount to see.
+        guard selection != nil || !Files.names(in: root).isEmpty else {
+            return try pack(root, changes: .changed(baseline: baseline))
+        }
+        return try view(pack)
+    }
+
+    /// Gives `body` a path that shows the files as the task sees them, and the selection of its changes.
+    func view<Value>(_ body: (String, PackSelection) throws -> Value) throws -> Value {
+        let layers = inputLayers
+        guard !layers.isEmpty else { return try body(root, .changed(baseline: baseline)) }
         // A folder that was kept may have outlived the boot, and with it the inputs.
         let lower = layers.allSatisfy(Files.exists) ? layers : [usesFolder + "/none"]
         try Files.makeDirectory(lower[0])
         return try Overlay(layers: lower).read { inputs in
             try Overlay(layers: [root] + lower).read { merged in
-                let changes = PackSelection.overlaid(inputs: inputs, upper: root)
                 do {
-                    return try pack(selection, of: merged, changes, into: writer, options)
+                    return try body(merged, .overlaid(inputs: inputs, upper: root))
                 } catch let error as FileTreeError {
                     throw FileTreeError(error.code, "\(error)".replacing(merged, with: root))
                 }
@@ -124,14 +141,11 @@ struct WorkFolder: Sendable {
         }
     }
 
-    private func pack(
-        _ selection: PackSelection?, of folder: String, _ changes: PackSelection,
-        into writer: TreeWriter, _ options: PackOptions
-    ) throws -> FileTree {
+    /// Packs what the options select of a `view`, without the mount points.
+    func pack(_ folder: String, into writer: TreeWriter, _ options: PackOptions) throws -> FileTree
+    {
         var options = options
         options.isUntrusted = true
-        options.selection = try LinkTargets(in: folder, changes: changes)
-            .adding(to: selection ?? changes)
         let mountPoints = self.mountPoints
         if !mountPoints.isEmpty {
             options.filter = { path, status in
@@ -143,7 +157,8 @@ struct WorkFolder: Sendable {
         return try TreePacker.pack([PackSource(path: folder)], into: writer, options: options).tree
     }
 
-    private var mountPoints: [TreePath] {
+    /// Where something is mounted below `/work`.
+    var mountPoints: [TreePath] {
         (Files.read(mountsFile) ?? []).split(separator: 0).compactMap {
             try? TreePath(String(decoding: $0, as: UTF8.self))
         }

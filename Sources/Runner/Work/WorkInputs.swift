@@ -83,12 +83,19 @@ final class WorkInputs: Sendable {
             let software = try (plan.spec.software?.folders ?? []).map {
                 try shared.software($0.tree.digest)
             }
-            let notice: String?
+            var notice: String?
             if let work = try shared.work(files) {
                 try folder.lay(over: work.layers)
                 notice = work.notice
             } else {
                 notice = try copy(files, into: folder, options: options, quotaBytes: quotaBytes)
+            }
+            if let spec = plan.spec.checkpoint,
+                try restore(spec, in: folder, options: options, quotaBytes: quotaBytes)
+            {
+                let replaced =
+                    "the checkpoint replaced \(FileTreeError.quoted(spec.folder)) of the inputs"
+                notice = notice.map { "\($0); \(replaced)" } ?? replaced
             }
             if let notice { try Files.write(Array(notice.utf8), to: folder.inputNoticeFile) }
             return software
@@ -146,6 +153,20 @@ final class WorkInputs: Sendable {
             notice = ImportUnpacker.notice([try merged.finish()])
         }
         return notice
+    }
+
+    /// Puts the checkpoint to start from above the inputs; returns whether it has replaced any.
+    private func restore(
+        _ spec: CheckpointSpec, in folder: WorkFolder, options: UnpackOptions, quotaBytes: UInt64?
+    ) throws -> Bool {
+        let path = try TreePath(spec.folder)
+        guard let tree = spec.start?.tree.digest else { return false }
+        var hasReplaced = false
+        try write(quotaBytes: quotaBytes, options) { admit in
+            hasReplaced = try CheckpointFolder.restore(
+                tree, at: path, in: folder, from: blobs, options: options, admit: admit)
+        }
+        return hasReplaced
     }
 
     /// Runs an unpacking in its turn, if the disk has room for it.

@@ -43,9 +43,15 @@ final class WorkOutputs: Sendable {
         self.blobs = blobs
         self.folders = folders
         self.limit = limit
-        // It takes sparse files to exceed the disk's size, and packing those could take hours.
+        sizeBytesMax = Self.sizeBytesMax(in: dataDirectory)
+    }
+
+    /// The largest tree that is packed.
+    ///
+    /// It takes sparse files to exceed the disk's size, and packing those could take hours.
+    static func sizeBytesMax(in dataDirectory: String) -> UInt64 {
         let diskBytes = DiskSpace(of: dataDirectory)?.totalSizeBytes ?? 0
-        sizeBytesMax = min(TreeLimits.sizeBytesMax, diskBytes == 0 ? .max : diskBytes)
+        return min(TreeLimits.sizeBytesMax, diskBytes == 0 ? .max : diskBytes)
     }
 
     /// Stores the outputs of a container that ran with `/work`; blocks, and can be repeated.
@@ -64,6 +70,7 @@ final class WorkOutputs: Sendable {
     }
 
     private func store(_ folder: WorkFolder, _ files: TaskFiles) throws -> AttemptOutputs {
+        try CheckpointFolder(in: folder)?.rollBack(from: blobs)
         let tree = try store(try folder.outputs(of: files), of: folder, unlessEmpty: true)
         let outputs = AttemptOutputs(files: tree.entryCount == 0 ? nil : tree)
         folder.record(outputs)

@@ -1,0 +1,100 @@
+import FileTrees
+import Model
+
+/// Stores checkpoint folders as trees.
+struct CheckpointPacker: Sendable {
+    let blobs: BlobStore
+    let limit: LargeJobLimit
+    /// The largest folder that is packed.
+    let sizeBytesMax: UInt64
+
+    /// The shortest time without a change that counts as a pause between two saves.
+    static let quietTimeMin: Duration = .milliseconds(500)
+
+    /// Stores the folder, unless it is in the version that gave the previous tree; blocks.
+    ///
+    /// - Parameters:
+    ///   - folder: What is stored.
+    ///   - version: What a survey has just found.
+    ///   - previous: The tree that the core knows.
+    ///   - mapped: The files that may change while their times stay.
+    ///   - isCanceled: Ends the reading.
+    ///   - isWhole: Is asked when all is read.
+    /// - Returns: `nil` if what was read is discarded, because `isWhole` denied it.
+    /// - Throws: An error for `CheckpointFailure.init(_:in:)`.
+    func store(
+        _ folder: CheckpointFolder, version: BlobDigest, previous: BlobDigest?,
+        mapped: Set<TreePath> = [], isCanceled: @escaping () -> Bool = { false },
+        isWhole: () throws -> Bool = { true }
+    ) throws -> CheckpointResult? {
+        if mapped.isEmpty, folder.isStored(version, as: previous) { return .unchanged }
+        return try limit.run { ticket in
+            let writer = blobs.writer(for: .outputs)
+            var options = PackOptions()
+            options.sizeBytesMax = sizeBytesMax
+            options.progress = { ticket.admit($0, isCanceled: isCanceled) }
+            (options.isCanceled, options.uncachedPaths) = (isCanceled, mapped)
+            let tree = try folder.pack(into: writer, options: options)
+            guard try isWhole() else { return nil }
+            try writer.commit(tree)
+            folder.remember(tree.digest, as: mapped.isEmpty ? version : nil)
+            return tree.digest == previous ? .unchanged : .stored(tree)
+        }
+    }
+
+    /// Stores the folder of a container that has ended, if it is known to be whole; blocks.
+    func storeFinal(
+        _ folder: CheckpointFolder, _ request: CheckpointRequest, _ paths: ContainerPaths
+    )
+        -> CheckpointResult
+    {
+        do {
+            let open = folder.openFiles
+            let survey = try folder.survey(settingAside: open.logs)
+            let isKnown = folder.isStored(survey.version, as: request.previous)
+            if request.occasion == .killed, !isKnown, survey.finding != .notFolder,
+                survey.hasFiles || request.previous != nil,
+                let file = Self.interruptedFile(
+                    survey, open, stop: folder.stopTime ?? Files.written(paths.endCauseFile),
+                    exit: Files.written(paths.exitFile))
+            {
+                if let previous = request.previous { folder.planRollback(to: previous) }
+                throw CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
+            }
+            return try store(folder, version: survey.version, previous: request.previous)
+                ?? .unchanged
+        } catch {
+            return .notStored(CheckpointFailure(error, in: folder.work))
+        }
+    }
+
+    /// What the program may have been writing when a signal ended it.
+    private static func interruptedFile(
+        _ survey: FolderSurvey, _ open: OpenFileRecord, stop: WallTime?, exit: WallTime?
+    ) -> TreePath? {
+        guard let (path, nanoseconds) = survey.latestChange else { return nil }
+        // A later change may have completed the file; the times below judge that.
+        if let file = open.unfinished, nanoseconds <= open.seenNanoseconds { return file }
+        let changed = WallTime(milliseconds: nanoseconds / 1_000_000)
+        guard let exit else { return path }
+        return changed < (stop ?? exit) && changed + quietTimeMin <= exit ? nil : path
+    }
+}
+
+extension CheckpointFailure {
+    /// Names the cause of an error from reading or storing a folder.
+    init(_ error: any Error, in work: WorkFolder) {
+        if let failure = error as? CheckpointFailure {
+            self = failure
+            return
+        }
+        let (ofTree, ofStore) = ((error as? FileTreeError)?.code, (error as? BlobError)?.code)
+        let cause: Cause =
+            if ofTree == .limit || ofStore == .tooLarge {
+                .tooLarge
+            } else {
+                ofTree == .noSpace || ofStore == .noSpace ? .noSpace : .failed
+            }
+        self.init(cause, detail: work.describe(error))
+    }
+}

@@ -1,0 +1,153 @@
+import Dispatch
+import FileTrees
+import Glibc
+import Model
+import Synchronization
+
+/// Takes the periodic checkpoints of one running container, each at a quiet moment.
+///
+/// The program is never paused. Instead, what was read is discarded if the folder changed meanwhile.
+final class CheckpointWatch: @unchecked Sendable {
+    typealias Answer = @Sendable (CheckpointResult) -> Void
+
+    private struct Request {
+        let previous: BlobDigest?
+        let due: ContinuousClock.Instant
+        let answer: Answer
+    }
+
+    private enum Step {
+        case answer(CheckpointResult)
+        /// Look again; the failure is the answer once the time is up.
+        case wait(CheckpointFailure, atLeast: Duration)
+    }
+
+    /// The time without a change that is awaited at first, if the interval is long enough.
+    private static let quietTimeMax: Duration = .seconds(2)
+    /// The shortest and the longest time between two looks.
+    private static let pauses: ClosedRange<Duration> = .milliseconds(100) ... .seconds(10)
+    /// Looking takes at most one part in this many of a core.
+    private static let pausePerLookTime = 10
+    /// How long a signal waits for the look at the open files.
+    private static let signalDelayMax = DispatchTimeInterval.milliseconds(250)
+
+    private let folder: CheckpointFolder
+    private let paths: ContainerPaths
+    private let packer: CheckpointPacker
+    private let activity: FolderActivity
+    private let isEnded = Atomic(false)
+    private let queue = DispatchQueue(label: "magpie.checkpoint")
+    /// Guarded by `queue`, like the rest.
+    private var request: Request?
+    private var quietTime: Duration
+    private var nextTick: DispatchWorkItem?
+
+    init(
+        _ folder: CheckpointFolder, _ paths: ContainerPaths, packer: CheckpointPacker,
+        processes: @escaping @Sendable () -> [pid_t]
+    ) {
+        (self.folder, self.paths, self.packer) = (folder, paths, packer)
+        activity = FolderActivity(of: folder, processes: processes)
+        quietTime = max(CheckpointPacker.quietTimeMin, min(folder.interval / 30, Self.quietTimeMax))
+        queue.async { [self] in tick() }
+    }
+
+    /// Stores the folder at the next quiet moment, or gives up after an interval; returns at once.
+    func store(previous: BlobDigest?, _ answer: @escaping Answer) {
+        queue.async { [self] in
+            request?.answer(.unchanged)
+            // A log that was opened just now needs the whole interval to show that it is one.
+            let due = ContinuousClock.now + folder.interval + Self.quietTimeMax
+            request = Request(previous: previous, due: due, answer: answer)
+            tick()
+        }
+    }
+
+    /// Records which files are open, since the signal may close them unfinished; blocks briefly.
+    func willSignal(isStop: Bool) {
+        guard folder.stopTime == nil else { return }
+        defer { if isStop { folder.recordStop() } }
+        let isDone = DispatchSemaphore(value: 0)
+        DispatchQueue(label: "magpie.checkpoint-glance").async { [activity] in
+            activity.glance()
+            isDone.signal()
+        }
+        _ = isDone.wait(timeout: .now() + Self.signalDelayMax)
+    }
+
+    /// Stops watching, and answers an open request; returns at once.
+    func end() {
+        isEnded.store(true, ordering: .relaxed)
+        queue.async { [self] in tick() }
+    }
+
+    /// After `end`, blocks until the folder is no longer read.
+    func awaitEnd() { queue.sync {} }
+
+    /// Once a stop has begun, a closed file proves nothing; the final checkpoint takes over.
+    private var isStopping: Bool {
+        isEnded.load(ordering: .relaxed) || Files.exists(paths.endCauseFile)
+            || paths.program == nil
+    }
+
+    private func tick() {
+        nextTick.take()?.cancel()
+        let start = ContinuousClock.now
+        var pause = min(folder.interval / 20, Self.pauses.upperBound)
+        if isStopping {
+            request.take()?.answer(.unchanged)
+        } else if let request {
+            switch step(for: request) {
+            case .wait(_, let time) where start < request.due: pause = time
+            case .wait(let failure, _):
+                // A program that saves more often than that has shorter pauses.
+                if failure.cause == .busy { quietTime = CheckpointPacker.quietTimeMin }
+                self.request.take()?.answer(.notStored(failure))
+            case .answer(let result): self.request.take()?.answer(result)
+            }
+        } else {
+            activity.glance()
+        }
+        guard !isEnded.load(ordering: .relaxed) else { return }
+        let rest = min(
+            (ContinuousClock.now - start) * Self.pausePerLookTime, Self.pauses.upperBound)
+        let next = DispatchWorkItem { [self] in tick() }
+        nextTick = next
+        let delay = max(pause, rest, Self.pauses.lowerBound)
+        queue.asyncAfter(deadline: .now() + .nanoseconds(Int(delay.nanoseconds)), execute: next)
+    }
+
+    private func step(for request: Request) -> Step {
+        do {
+            let look = try activity.look()
+            if let file = look.open.unfinished {
+                return .wait(Self.busy(file, "is open for writing"), atLeast: .zero)
+            }
+            let changing = Self.busy(look.survey.latestChange?.path ?? folder.path, "changed last")
+            guard look.quietTime >= quietTime else {
+                return .wait(changing, atLeast: quietTime - look.quietTime)
+            }
+            let result = try packer.store(
+                folder, version: look.survey.version, previous: request.previous,
+                mapped: look.mapped, isCanceled: { [self] in isEnded.load(ordering: .relaxed) }
+            ) {
+                let after = try activity.look()
+                return after.survey.fingerprint == look.survey.fingerprint
+                    && after.open == look.open && !isStopping
+            }
+            let overtaken = CheckpointFailure(.busy, detail: "it changed while it was read")
+            return result.map(Step.answer) ?? .wait(overtaken, atLeast: .zero)
+        } catch {
+            guard !isStopping else { return .answer(.unchanged) }
+            let failure = CheckpointFailure(error, in: folder.work)
+            // A program that replaces the whole folder leaves none for a moment.
+            let isGap = failure.cause == .empty && (try? folder.survey().finding) == .missing
+            guard isGap, request.previous != nil else { return .answer(.notStored(failure)) }
+            return .wait(failure, atLeast: .seconds(1))
+        }
+    }
+
+    private static func busy(_ file: TreePath, _ what: String) -> CheckpointFailure {
+        CheckpointFailure(.busy, detail: "\(FileTreeError.quoted("\(file)")) \(what)")
+    }
+}

@@ -1,0 +1,32 @@
+import FileTrees
+
+/// What a look has found open for writing, kept for the final checkpoint and for a later daemon.
+struct OpenFileRecord: Equatable {
+    /// The files that have been open for a whole interval.
+    var logs: Set<TreePath> = []
+    /// One of the other open files, if there were any.
+    var unfinished: TreePath?
+    /// When `unfinished` was seen, on the clock of files.
+    var seenNanoseconds: Int64 = 0
+
+    /// The time, `unfinished` and the logs, with NUL bytes between them.
+    var bytes: [UInt8] {
+        let fields = [Array("\(seenNanoseconds)".utf8), unfinished?.bytes ?? []]
+        return Array((fields + logs.sorted().map(\.bytes)).joined(separator: [0]))
+    }
+}
+
+extension OpenFileRecord {
+    /// Reads `bytes`; no bytes say that nothing was open.
+    init(_ bytes: [UInt8]) {
+        let fields = bytes.split(separator: 0, omittingEmptySubsequences: false).map(Array.init)
+        guard fields.count >= 2 else {
+            self.init()
+            return
+        }
+        self.init(
+            logs: Set(fields.dropFirst(2).compactMap(TreePath.init(valid:))),
+            unfinished: TreePath(valid: fields[1]),
+            seenNanoseconds: Int64(String(decoding: fields[0], as: UTF8.self)) ?? 0)
+    }
+}

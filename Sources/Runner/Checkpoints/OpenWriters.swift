@@ -1,0 +1,57 @@
+import FileTrees
+import Glibc
+import Model
+
+/// The files of a folder that a container's processes can write without opening them again.
+struct OpenWriters {
+    /// Those that have a writable descriptor or a writable shared mapping.
+    private(set) var paths: Set<TreePath> = []
+    /// Those with such a mapping, whose content can change while their times stay.
+    private(set) var mapped: Set<TreePath> = []
+
+    /// Asks `/proc`, which names files as the container sees them.
+    init(among processes: [pid_t], in folder: CheckpointFolder) {
+        let top = Array("\(folder.mountPoint)/".utf8)
+        func inFolder(_ name: some Collection<UInt8>) -> TreePath? {
+            guard name.starts(with: top) else { return nil }
+            return TreePath(valid: Array(name.dropFirst(top.count)))
+                .flatMap { folder.path.contains($0) ? $0 : nil }
+        }
+        for process in processes {
+            _ = Files.forEachEntry(in: "/proc/\(process)/fd") { number, _ in
+                let link = "/proc/\(process)/fd/\(number)"
+                // The link's own mode says how the file was opened.
+                guard let status = Files.status(link), status.st_mode & S_IWUSR != 0,
+                    let path = inFolder(Self.target(of: link))
+                else { return }
+                paths.insert(path)
+            }
+            let maps = Files.read("/proc/\(process)/maps") ?? []
+            mapped.formUnion(
+                maps.split(separator: Self.newline).compactMap(Self.writableFile).compactMap(
+                    inFolder))
+        }
+        paths.formUnion(mapped)
+    }
+
+    private static let newline = UInt8(ascii: "\n")
+
+    /// As bytes, since a name need not be valid UTF-8.
+    private static func target(of link: String) -> [UInt8] {
+        withUnsafeTemporaryAllocation(of: CChar.self, capacity: Int(PATH_MAX)) { buffer in
+            guard let start = buffer.baseAddress else { return [] }
+            let count = max(readlink(link, start, buffer.count), 0)
+            return Array(UnsafeRawBufferPointer(start: start, count: count))
+        }
+    }
+
+    /// Reads a line such as `7f00-7f10 rw-s 00000000 00:2a 17   /work/ckpt/weights`.
+    private static func writableFile(_ line: ArraySlice<UInt8>) -> [UInt8]? {
+        let rights = line.drop { $0 != UInt8(ascii: " ") }.dropFirst().prefix(4)
+        guard rights.contains(UInt8(ascii: "w")), rights.last == UInt8(ascii: "s") else {
+            return nil
+        }
+        return Array(line.drop { $0 != UInt8(ascii: "/") })
+            .replacing(#"\012"#.utf8, with: [newline])
+    }
+}
