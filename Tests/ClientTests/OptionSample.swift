@@ -182,6 +182,23 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --download 'out/*.csv' true
                 """#),
         OptionSample(
+            testDescription: "checkpoints",
+            request: #"""
+                {"command":["true"],"checkpoint":"/work/out/./ckpt/","checkpoint_every_seconds":600}
+                """#,
+            wire: #"""
+                OAEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABQEQhvdXQvY2twdIDAy6z2IgAA
+                """#,
+            shown: #"""
+                {"checkpoint":"out/ckpt","checkpoint_every_seconds":600,"command":["true"],\#
+                "cpus":0.1,"files":{},"grace_seconds":10,"memory":67108864,"network":"none",\#
+                "on_partition":"rerun","pids":4096,"restart":"on-node-loss",\#
+                "unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --checkpoint out/ckpt --checkpoint-every 600s true
+                """#),
+        OptionSample(
             testDescription: "array with dependencies",
             request: #"""
                 {"command":["true"],"array":{"indices":"7,1-5:2","chunk":2,"max_parallel":3,\#

@@ -164,7 +164,7 @@ import Testing
                 command: "c"),
             "UsageReport": UsageReport(since: "t", until: "t", oldestTask: "t", submitters: []),
             "SubmitterUsage": SubmitterUsage(submitter: "s"),
-            "Retry": RetryRequest(id: "i", ack: "1"),
+            "Retry": RetryRequest(id: "i", ack: "1", fresh: true),
             "Cancel": CancelRequest(names: [], labels: [], submitter: "s"),
             "CancelFrame": CancelFrame(ids: [], count: 0, error: "e"),
         ]

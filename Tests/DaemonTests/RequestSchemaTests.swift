@@ -48,7 +48,11 @@ import Testing
         "array":{"indices":%} | "0" "1-9:2,,4%16384" "4294967295" | "" "a" "1:2" "1-2:0" "1%0" "1%16385" "4294967296"
         "array":{"indices":"1",%} | "chunk":1024 "max_parallel":16384 "max_failures":10000 "chunk":null | "chunk":0 "chunk":1025 "max_parallel":16385 "max_failures":10001 "x":1 "entries":{"size_bytes":1,"entries":1}
         "array":{"indices":"1"},% | "stdin":false | "stdin":true "restart":"always" "terminal":{"rows":1,"columns":1}
-        "dependencies":[{"task":"TASK",%}] | "condition":"any" "upload":null | "condition":"x" "upload":"/a" "upload":"a","condition":"any" "x":1
+        "dependencies":[{"task":"TASK",%}] | "condition":"any" "upload":null | "condition":"x" "upload":"/a" "x":1
+        "checkpoint":% | "a" "./a/b/" "/work/a" "..a" "work" "<255*a>" null | "" "." "./" "/" "/work" "/work/." "/a" "/workers/a" "a/.." "\u0000" "<256*a>" 1
+        "checkpoint":"a","checkpoint_every_seconds":% | 1 604800 null | 0.9 604801
+        "checkpoint_every_seconds":% | null | 60
+        "checkpoint":"a","array":{"indices":"1-2","chunk":%} | 1 null | 2
         "gpus":% | 0 1000000000 | -1 1000000001
         "resources":% | ["a:0"] ["<32*a>=1000000000"] | ["a"] ["A=1"] ["cpu=1"] ["a=1000000001"] ["<33*a>=1"]
         "priority":% | -1000 1000 | -1001 1001
@@ -72,7 +76,7 @@ import Testing
         POST /v1/tasks/cancel %
         % | {"names":["z"],"labels":null} {"submitter":""} {"labels":[<1024,"z">]} | {} {"names":[]} {"names":[<1025,"z">]} {"submitter":"<257*z>"}
         POST /v1/tasks/{id}/retry %
-        % | {} {"ack":null} | {"x":1}
+        % | {} {"ack":null} {"fresh":true} | {"x":1} {"fresh":1}
         POST /v1/tasks/{id}/signal {"signal":%}
         % | 1 64 | 0 65 "1" null
         POST /v1/tasks/{id}/exec {"command":%}

@@ -25,6 +25,8 @@ struct Attachment {
     var hasParents = false
     /// The wait of which the person was told at the submission.
     var announcedWait: WaitView?
+    /// Tells the person about the task's checkpoints.
+    var checkpoints: CheckpointNotices?
 
     /// How long the node may stay away before the client gives up on watching.
     static let absenceMax: Duration = .seconds(60)
@@ -82,7 +84,9 @@ struct Attachment {
     func follow() async throws -> Ending {
         let hint =
             isInteractive
-            ? QueueHint.begin(for: task, told: announcedWait, hasParents: hasParents, connection)
+            ? QueueHint.begin(
+                for: task, told: announcedWait, hasParents: hasParents, connection,
+                checkpoints: checkpoints)
             : nil
         defer { hint?.cancel() }
         var progress = Progress()

@@ -19,7 +19,10 @@ struct QueueHint {
     init(told: WaitView?) { self.told = told }
 
     /// Watches a task that was just submitted, until the returned task is canceled.
-    static func begin(for task: String, told: WaitView?, hasParents: Bool, _ connection: Connection)
+    static func begin(
+        for task: String, told: WaitView?, hasParents: Bool, _ connection: Connection,
+        checkpoints: CheckpointNotices? = nil
+    )
         -> Task<Void, Never>
     {
         Task {
@@ -27,6 +30,7 @@ struct QueueHint {
             if !hasParents { try? await Task.sleep(for: interval) }
             while !Task.isCancelled {
                 let view = try? await connection.ask(.GET, APIPaths.task(task), as: TaskView.self)
+                if let view { checkpoints?.show(of: view) }
                 if let line = view.flatMap({ hint.line(for: $0) }) {
                     Output.error("client: \(line)")
                 }

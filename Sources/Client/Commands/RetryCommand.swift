@@ -12,19 +12,27 @@ struct RetryCommand: AsyncParsableCommand {
             under their old indices. The task must have ended. A start time (--at) is kept only \
             if the task never started.
 
+            A task with --checkpoint resumes from its newest checkpoint, and so does each member \
+            of an array.
+
             Example:
               client wait "$(client retry 3f9a)"
             """)
 
     @OptionGroup var common: CommonOptions
     @Option(help: .ack) var ack: String?
+    @Flag(help: "Start over, without the checkpoints.")
+    var fresh = false
     @Argument(help: .taskOrMember) var id: String
 
     func run() async throws {
         try await reporting {
             let connection = try Connection(common.node)
             let task = try await connection.findTask(id)
-            let request = RetryRequest(id: RunCommand.newID(), ack: ack)
+            // An older node knows neither checkpoints nor this field.
+            let dropsCheckpoints = fresh && task.spec?.checkpoint != nil
+            let request = RetryRequest(
+                id: RunCommand.newID(), ack: ack, fresh: dropsCheckpoints ? true : nil)
             let reply: SubmitReply
             do {
                 reply = try await Submission(connection: connection, retry: request, of: task.id)

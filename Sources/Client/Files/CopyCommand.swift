@@ -10,7 +10,8 @@ struct CopyCommand: AsyncParsableCommand {
         discussion: """
             Copies the files that an ended task has kept of /work, or the current files of a \
             running task. PATH is a file, a folder or a quoted glob, relative to /work. Without \
-            PATH, all of the task's outputs are copied.
+            PATH, all of the task's outputs are copied. A PATH in the folder of --checkpoint comes \
+            from the newest checkpoint, also while the task is queued or its node is gone.
 
             If the destination is a folder or ends with '/', PATH is copied into it; otherwise \
             the copy gets that name. Missing folders are created. A local file that has changed \
@@ -99,6 +100,7 @@ struct CopyCommand: AsyncParsableCommand {
                     Output.error(LocalMerge.gitMessage(for: name))
                 }
                 guard selection.entryCount > 0 else { throw found.absence(of: path) }
+                if let notice = found.notice { Output.error(notice) }
                 guard destination != "-" else {
                     return try CopyCommand.show(selection, of: manifest, from: source)
                 }

@@ -29,7 +29,9 @@ struct FileReturn: Sendable {
                     + "for a while; to rescue some, run: client cp \(task.id):PATH .")
             return 125
         }
-        guard let files = task.outputs?.files else {
+        // An attempt that was lost or handed back has left no outputs but its checkpoint.
+        let checkpoint = patterns.isEmpty && task.state != "complete" ? task.checkpoint : nil
+        guard let files = task.outputs?.files ?? checkpoint?.files else {
             if task.started != nil, task.state != "lost" { report(unmatched: patterns) }
             return nil
         }

@@ -4,10 +4,12 @@ import Model
 import NIOCore
 import NIOHTTP1
 
-/// The tree from which `client cp` reads: an ended task's outputs, or a snapshot of a running one.
+/// The tree from which `client cp` reads: a task's outputs, its checkpoint, or a snapshot while it runs.
 struct TaskTree: Sendable {
     let digest: BlobDigest
     let task: TaskView
+    /// The checkpoint that the tree is, if it is one.
+    var checkpoint: CheckpointView?
 
     /// How long a failed snapshot is repeated: a task that is ending stores its outputs first.
     private static let endingMax: Duration = .seconds(20)
@@ -18,6 +20,11 @@ struct TaskTree: Sendable {
     static func find(of task: TaskView, path: String, _ connection: Connection) async throws
         -> TaskTree
     {
+        if let checkpoint = task.checkpoint,
+            try TreePath(checkpoint.folder).contains(TreePath(path))
+        {
+            return try TaskTree(checkpoint, of: task)
+        }
         var task = task
         let begin = ContinuousClock.now
         while task.state == "running", task.spec?.files != nil {
@@ -44,6 +51,11 @@ struct TaskTree: Sendable {
                         + "or folder may still be copied: client cp \(task.id):PATH .")
             }
         }
+        if let checkpoint = task.checkpoint,
+            task.outputs?.files == nil || task.outputs?.lost == true
+        {
+            return try TaskTree(checkpoint, of: task)
+        }
         if let problem = problem(of: task) { throw ClientFailure("task \(task.id) \(problem)") }
         guard let files = task.outputs?.files else { throw absence(of: path, in: task) }
         return TaskTree(digest: try files.tree().digest, task: task)
@@ -69,7 +81,17 @@ struct TaskTree: Sendable {
     }
 
     /// The error for a path that selects nothing.
-    func absence(of path: String) -> ClientFailure { TaskTree.absence(of: path, in: task) }
+    func absence(of path: String) -> ClientFailure {
+        guard checkpoint != nil else { return TaskTree.absence(of: path, in: task) }
+        return ClientFailure("the newest checkpoint of task \(task.id) has no file \(path)")
+    }
+
+    /// Says that the files are those of a checkpoint, which may be behind the task.
+    var notice: String? {
+        checkpoint.map {
+            "client: copying from the checkpoint of \(CheckpointText.time(of: $0, now: .now))"
+        }
+    }
 
     /// The error for a path that selects nothing of a task.
     static func absence(of path: String, in task: TaskView) -> ClientFailure {
@@ -91,5 +113,11 @@ struct TaskTree: Sendable {
             .POST, "\(APIPaths.task(task.id))/snapshot", SnapshotRequest(path: start),
             as: TreeView.self, timeout: BlobAPI.treeWait)
         return TaskTree(digest: try view.tree().digest, task: task)
+    }
+}
+
+extension TaskTree {
+    fileprivate init(_ checkpoint: CheckpointView, of task: TaskView) throws {
+        self.init(digest: try checkpoint.files.tree().digest, task: task, checkpoint: checkpoint)
     }
 }

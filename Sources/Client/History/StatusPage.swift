@@ -23,7 +23,7 @@ struct StatusPage {
         let sections = [
             StatusPage.lines(of: summary + times),
             StatusPage.lines(of: arrayFields + dependencyFields), resources,
-            StatusPage.lines(of: files), attempts,
+            StatusPage.lines(of: files), StatusPage.lines(of: checkpointFields), attempts,
             StatusPage.lines(of: [("Run again", runLine)]),
         ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
@@ -36,7 +36,8 @@ struct StatusPage {
         if !task.reason.isEmpty { lines.append(task.reason) }
         if let usage = task.usage { lines.append(UsageText.line(usage)) }
         if let wait = task.waiting?.text ?? task.waitsFor { lines.append(wait) }
-        lines += StatusPage.lines(of: queueFields + arrayFields + dependencyFields + files)
+        lines += StatusPage.lines(
+            of: queueFields + arrayFields + dependencyFields + files + checkpointFields)
         return task.attempts.isEmpty ? lines : lines + [""] + TaskTable.lines(of: task.attempts)
     }
 
@@ -224,7 +225,7 @@ struct StatusPage {
         return task.outputs?.lost == true ? "lost: no reachable node has them (\(size))" : size
     }
 
-    private static func size(_ tree: TreeView) -> String {
+    static func size(_ tree: TreeView) -> String {
         let entries = tree.entries == 1 ? "1 entry" : "\(tree.entries) entries"
         return "\(UsageText.bytes(tree.sizeBytes)) in \(entries)"
     }

@@ -21,11 +21,12 @@ struct AttachedRun {
     /// - Throws: `ExitCode` with the task's code, or `ClientFailure`.
     func run() async throws {
         defer { terminal?.restore() }
+        let checkpoints = CheckpointNotices()
         let ending: Attachment.Ending
         do {
             ending = try await Attachment(
                 connection: connection, task: task.id, hasParents: submission.hasParents,
-                announcedWait: task.waiting
+                announcedWait: task.waiting, checkpoints: checkpoints
             ).follow()
         } catch {
             throw await failure(after: error)
@@ -34,6 +35,7 @@ struct AttachedRun {
         interrupts.stop()
         typing?.end()
         FileNotices.show(ending.task?.outputs)
+        if let ended = ending.task { checkpoints.show(of: ended) }
         var fileCode: Int32?
         if let ended = ending.task { fileCode = await submission.fileReturn.run(for: ended) }
         if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }

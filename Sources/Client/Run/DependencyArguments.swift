@@ -41,6 +41,7 @@ struct DependencyArguments: ParsableArguments {
             dependency.task = ids[name] ?? name
             if seen.insert(dependency).inserted { resolved.append(dependency) }
         }
+        resolved = try await takingCheckpoints(resolved, connection)
         let failing = Set(resolved.filter { $0.condition == "failure" }.map(\.task))
         if let both = resolved.first(where: { $0.condition == nil && failing.contains($0.task) }) {
             throw InvalidInput(
@@ -48,6 +49,33 @@ struct DependencyArguments: ParsableArguments {
                     + "--after-any")
         }
         return resolved
+    }
+
+    /// Gives an upload the condition that another flag sets for its parent, if that has checkpoints.
+    private static func takingCheckpoints(
+        _ dependencies: [DependencyView], _ connection: Connection
+    )
+        async throws -> [DependencyView]
+    {
+        var merged = dependencies
+        for wait in dependencies where wait.condition != nil {
+            let uploads = merged.indices.filter {
+                merged[$0].task == wait.task && merged[$0].upload != nil
+                    && merged[$0].condition == nil
+            }
+            guard !uploads.isEmpty else { continue }
+            let parent = try await connection.findTask(wait.task)
+            guard parent.spec?.checkpoint != nil, parent.array == nil else {
+                guard wait.condition == "any" else { continue }
+                Output.error(
+                    "client: task \(wait.task) must still complete, since --upload-from takes files "
+                        + "from a failed parent only if that is a single task with --checkpoint")
+                continue
+            }
+            for index in uploads { merged[index].condition = wait.condition }
+            merged.removeAll { $0 == wait }
+        }
+        return merged
     }
 
     private static func id(of name: String, _ connection: Connection) async throws -> String {

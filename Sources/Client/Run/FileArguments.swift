@@ -18,7 +18,8 @@ struct FileArguments: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Put the output files of another task or array in /work, or only PATH of them. "
-                + "Implies --after. Repeatable.", valueName: "task[:path]"))
+                + "Implies --after, unless --after-any or --after-failure names a parent with "
+                + "--checkpoint. Repeatable.", valueName: "task[:path]"))
     var uploadFrom: [String] = []
     @Option(
         help: ArgumentHelp(
@@ -40,10 +41,13 @@ struct FileArguments: ParsableArguments {
     var withEnv = false
     @Flag(help: "Do not send an environment automatically.")
     var withoutEnv = false
+    @Option(for: \.checkpoint) var checkpoint: String?
+    @Option(for: \.checkpointEverySeconds) var checkpointEvery: String?
 
     /// Whether any of the flags was given that give the task a `/work`.
     var isGiven: Bool {
         here || !upload.isEmpty || !uploadFrom.isEmpty || !download.isEmpty || namesSoftware
+            || checkpoint != nil
     }
     /// Whether the user has asked for installed folders.
     var namesSoftware: Bool { withEnv || !with.isEmpty }
@@ -56,6 +60,8 @@ struct FileArguments: ParsableArguments {
             throw ClientFailure(
                 run: "--with-env cannot be combined with --without-env; omit one of them")
         }
+        try spec.set(\.checkpoint, from: checkpoint)
+        try spec.set(\.checkpointEverySeconds, from: checkpointEvery)
         guard isGiven else { return }
         let patterns = download.map(FileArguments.relative)
         spec.files = FilesView(download: patterns.isEmpty ? nil : patterns)

@@ -36,6 +36,7 @@ struct RunCommand: AsyncParsableCommand {
               client run ./job.sh --fast
               client run --here make test
               client run --here --with-env python train.py
+              client run -d --here --checkpoint ckpt python train.py
               client run --upload data/ --download 'out/*.csv' ./train.py
               client run -d --name build --here --cpus 2 --memory 1G make -j2
               client run -d --at 22:00 ./backup.sh

@@ -22,7 +22,9 @@ struct RunLine {
         }
         let dependencies = spec.dependencies ?? []
         if let files = spec.files {
-            let isImplied = spec.software != nil || dependencies.contains { $0.upload != nil }
+            let isImplied =
+                spec.software != nil || spec.checkpoint != nil
+                || dependencies.contains { $0.upload != nil }
             words += RunLine.arguments(for: files, isImplied: isImplied)
         }
         if let software = spec.software { words += RunLine.arguments(for: software) }
@@ -87,11 +89,11 @@ struct RunLine {
     }
 
     private static func arguments(for dependency: DependencyView) -> [String] {
-        if let path = dependency.upload {
-            return ["--upload-from", dependency.task + (path.isEmpty ? "" : ":\(path)")]
-        }
         let condition = dependency.condition ?? "success"
-        return [condition == "success" ? "--after" : "--after-\(condition)", dependency.task]
+        let wait = [condition == "success" ? "--after" : "--after-\(condition)", dependency.task]
+        guard let path = dependency.upload else { return wait }
+        return (condition == "success" ? [] : wait)
+            + ["--upload-from", dependency.task + (path.isEmpty ? "" : ":\(path)")]
     }
 
     /// Removes the values that a node shows although the user did not set them.
@@ -104,6 +106,9 @@ struct RunLine {
         if unnamed.contains("cpus") { spec.cpus = nil }
         if unnamed.contains("memory") { spec.memory = nil }
         if unnamed.contains("pids") { spec.pids = nil }
+        if spec.checkpointEverySeconds == CheckpointSpec.intervalDefault.seconds {
+            spec.checkpointEverySeconds = nil
+        }
         // `-i` implies `--restart never`.
         if spec.stdin == true { spec.restart = nil }
         return spec

@@ -30,13 +30,7 @@ package struct DependencyView: Codable, Hashable, Sendable {
         guard let condition = Dependency.Condition.allCases.first(where: { $0.name == name }) else {
             throw InvalidInput("\(name) is not a condition; use success, any or failure")
         }
-        if let upload {
-            guard condition == .success else {
-                throw InvalidInput(
-                    "outputs are taken only from a parent that succeeded; omit the condition")
-            }
-            if !upload.isEmpty { try FilesView.check(upload, as: "path to upload") }
-        }
+        if let upload, !upload.isEmpty { try FilesView.check(upload, as: "path to upload") }
         return Dependency(on: parent, condition, upload: upload)
     }
 }

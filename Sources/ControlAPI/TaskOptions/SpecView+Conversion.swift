@@ -22,9 +22,11 @@ extension SpecView {
         for option in TaskOption.all { try option.read(view, &spec) }
         try checkCombinations(in: spec)
         try checkCounts(in: spec)
+        try checkCheckpoints(in: spec)
         if spec.array != nil { try SpecView.checkArray(spec) }
         if spec.files == nil,
-            spec.software != nil || spec.dependencies.contains(where: { $0.upload != nil })
+            spec.software != nil || spec.checkpoint != nil
+                || spec.dependencies.contains(where: { $0.upload != nil })
         {
             spec.files = TaskFiles(inputs: nil)
         }

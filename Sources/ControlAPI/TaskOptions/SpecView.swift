@@ -2,7 +2,7 @@ import Model
 
 /// A task's specification as the API takes and shows it; absent fields take their defaults.
 ///
-/// Each property but `command` and `container` has a row in `options` or `queueOptions`.
+/// Each property but `command` and `container` has a row in `TaskOption.all`.
 package struct SpecView: Hashable, Sendable {
     /// The program and its arguments.
     package var command: [String]
@@ -48,6 +48,10 @@ package struct SpecView: Hashable, Sendable {
     package var constraints: [String]?
     /// What the task finds in `/work`, and what is kept of that folder.
     package var files: FilesView?
+    /// The folder of `/work` that is stored, and put back for the next attempt.
+    package var checkpoint: String?
+    /// Seconds between two checkpoints.
+    package var checkpointEverySeconds: Double?
     /// The installed folders that travel with the task.
     package var software: SoftwareView?
     /// The members and limits, if the task is an array.

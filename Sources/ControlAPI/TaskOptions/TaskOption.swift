@@ -7,7 +7,9 @@ import Model
 /// and help of `client run`, and the command line that `client status` prints.
 package struct TaskOption: Sendable {
     /// All options, in the order in which `client status` prints them.
-    package static let all = SpecView.options + SpecView.queueOptions + ContainerView.options
+    package static let all =
+        SpecView.options + SpecView.queueOptions + SpecView.checkpointOptions
+        + ContainerView.options
 
     /// A property of `SpecView`, which is `nil` when the option is absent.
     package typealias Field<JSON> = any WritableKeyPath<SpecView, JSON?> & Sendable

@@ -4,9 +4,12 @@ package struct RetryRequest: Codable, Hashable, Sendable {
     package var id: String?
     /// How many disks must hold the new task, as in a submission.
     package var ack: String?
+    /// Whether it starts without the checkpoints of the original.
+    package var fresh: Bool?
 
     /// Makes a request.
-    package init(id: String? = nil, ack: String? = nil) {
+    package init(id: String? = nil, ack: String? = nil, fresh: Bool? = nil) {
+        self.fresh = fresh
         self.id = id
         self.ack = ack
     }
@@ -51,7 +54,7 @@ package struct CancelFrame: Codable, Hashable, Sendable {
 
 extension RetryRequest: KnownFields {
     /// The names of its fields.
-    package static var fieldNames: Set<String> { ["id", "ack"] }
+    package static var fieldNames: Set<String> { ["id", "ack", "fresh"] }
 }
 
 extension CancelRequest: KnownFields {

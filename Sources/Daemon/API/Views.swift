@@ -31,9 +31,11 @@ extension TaskView {
         schedule = task.spec.owningSchedule?.description
     }
 
-    /// The same, with the outputs of a task that has ended.
+    /// The same, with its checkpoint, and the outputs of a task that has ended.
     init(_ task: TaskStatus) {
         self.init(listed: task)
+        checkpoint = CheckpointView(of: task)
+        checkpointWarning = CheckpointWarningView(of: task)
         if task.state.isTerminal { outputs = OutputsView(task.outputs) }
     }
 
@@ -59,7 +61,9 @@ extension OutputsView {
     /// What the API shows of an attempt's outputs; `nil` when there is nothing.
     init?(_ outputs: AttemptOutputs) {
         let notices = outputs.notices
-        guard !outputs.trees.isEmpty || outputs.failure != nil || !notices.isEmpty else {
+        guard
+            outputs.files != nil || outputs.log != nil || outputs.failure != nil || !notices.isEmpty
+        else {
             return nil
         }
         self.init(
@@ -77,6 +81,7 @@ extension AttemptView {
             exitCode: attempt.exit?.code, claimed: attempt.claimed.map(Quantities.text),
             started: attempt.started.map(Quantities.text),
             ended: attempt.ended.map(Quantities.text), reason: attempt.reason)
+        began = attempt.start.map(AttemptStartView.init)
     }
 }
 

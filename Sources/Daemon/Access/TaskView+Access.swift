@@ -8,6 +8,7 @@ extension TaskView {
         guard !caller.maySeeDetails(of: submitter) else { return self }
         var view = self
         (view.spec, view.outputs, view.reason) = (nil, nil, "")
+        (view.checkpoint, view.checkpointWarning) = (nil, nil)
         view.member?.entry = nil
         for index in view.attempts.indices { view.attempts[index].reason = "" }
         return view

@@ -19,6 +19,7 @@ final class BlobService: Sendable {
     private let logs: StoredLogs
     private let client: BlobClient
     private let traffic = BlobTraffic()
+    private let checkpoints = Mutex(CheckpointMetrics())
     private let logger: Logger
     /// The answers that wait for the inventory, which must reach the core first; then `nil`.
     private let earlyAnswers = Mutex<[NodeEvent]?>([])
@@ -85,8 +86,9 @@ final class BlobService: Sendable {
                 report(.blobs(.snapshotTaken(snapshot, $0.mapError(Refusal.init))))
             }
         case .storeCheckpoint(let id, let request):
-            let failure = CheckpointFailure(.failed, detail: BlobService.noRunner)
-            report(.blobs(.checkpointStored(id, request.occasion, .notStored(failure))))
+            storeCheckpoint(of: id, request) {
+                report(.blobs(.checkpointStored(id, request.occasion, $0)))
+            }
         case .readLog(let read, _, let tree, let start):
             Task { [logs] in report(.logRead(read, await logs.read(tree, from: start))) }
         }
@@ -138,9 +140,26 @@ final class BlobService: Sendable {
     /// How many bytes of blobs peers have sent since the daemon started.
     var receivedBytes: UInt64 { traffic.receivedBytes }
 
+    /// What came of this node's checkpoints since the daemon started.
+    var checkpointMetrics: CheckpointMetrics { checkpoints.withLock { $0 } }
+
     // MARK: Helpers
 
     private static let noRunner = "this node runs no tasks"
+
+    private func storeCheckpoint(
+        of id: ContainerID, _ request: CheckpointRequest,
+        _ answer: @escaping @Sendable (CheckpointResult) -> Void
+    ) {
+        guard let runner else {
+            return answer(.notStored(CheckpointFailure(.failed, detail: BlobService.noRunner)))
+        }
+        let start = ContinuousClock.now
+        runner.storeCheckpoint(of: id, request) { [self] result in
+            checkpoints.withLock { $0.record(result, after: .now - start) }
+            answer(result)
+        }
+    }
 
     /// Passes the store's events on; returns `false` when the store cannot be listed.
     private func observe(_ report: @escaping Reporter) async -> Bool {

@@ -37,6 +37,7 @@ struct MonitoringController: Sendable {
                 [("source", source)], UInt64(bytes))
         }
         driver.unpackedUsage.add(to: &text)
+        driver.blobs.checkpointMetrics.add(to: &text)
         if let space = DiskSpace(of: driver.dataDirectory) {
             text.gauge(
                 "magpie_disk_free_bytes", "Free space on the data directory's file system.",

@@ -31,7 +31,7 @@ struct SubmissionController: Sendable {
     func retry(_ context: APIContext) async throws -> Response {
         let body: RetryRequest = try await context.decode(orEmpty: RetryRequest())
         let chosen = try await rules.chosenID(body.id, by: context.caller)
-        let (original, retry) = try await planRetry(of: context)
+        let (original, retry) = try await planRetry(of: context, isFresh: body.fresh == true)
         guard chosen != original else {
             throw InvalidInput("id: a retry is a new task, and needs an ID of its own")
         }
@@ -45,11 +45,23 @@ struct SubmissionController: Sendable {
                 "no reachable node stores the \(name) of task \(original) any more; start the "
                     + "nodes that are down, or submit the task again")
         }
+        let starts = retry.spec.checkpoint?.startTrees ?? []
+        // The node refuses more of them, so none is fetched.
+        for tree in starts
+        where starts.count <= CheckpointSpec.memberStartsMax {
+            guard try await !trees.fetch(tree.digest) else { continue }
+            throw Refusal(
+                .conflict,
+                "no reachable node stores the checkpoint of task \(original); start the nodes that "
+                    + "are down, or start over with: client retry --fresh \(context.id)")
+        }
         return try await store(
             retry.spec, id: chosen, ack: body.ack, notices: retry.notices, context)
     }
 
-    private func planRetry(of context: APIContext) async throws -> (TaskID, TaskRetry) {
+    private func planRetry(of context: APIContext, isFresh: Bool) async throws -> (
+        TaskID, TaskRetry
+    ) {
         let (id, index): (TaskID, UInt32?) =
             switch try await finder.subject(of: context) {
             case .task(let id), .array(let id): (id, nil)
@@ -59,10 +71,12 @@ struct SubmissionController: Sendable {
             !$0.isUnconfirmed
         }
         guard let task else { throw Refusal.removed(id) }
-        let incomplete = try await driver.read {
-            $0.members(of: id, in: [.failed, .lost, .canceled])
+        let (incomplete, results) = try await driver.read {
+            ($0.members(of: id, in: [.failed, .lost, .canceled]), $0.chunkResults(of: id))
         }
-        return (id, try TaskRetry(of: task, incomplete: incomplete, only: index))
+        var retry = try TaskRetry(of: task, incomplete: incomplete, only: index)
+        retry.resume(task, results, isFresh: isFresh)
+        return (id, retry)
     }
 
     /// Submits a task, and answers with `notices` before those of the node.

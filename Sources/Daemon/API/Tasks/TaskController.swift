@@ -62,6 +62,9 @@ struct TaskController: Sendable {
     /// All that is shown where one task is looked at.
     private func view(of task: TaskStatus) async throws -> TaskView {
         var view = TaskView(whole: task)
+        view.checkpoint?.ageSeconds = task.checkpoint.map {
+            max((NodeDriver.wallTime - $0.time) / .seconds(1), 0)
+        }
         if task.state.isTerminal, let files = task.outputs.files {
             view.outputs?.lost = await trees.isLost(files.digest)
         }

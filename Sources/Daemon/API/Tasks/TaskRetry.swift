@@ -48,6 +48,31 @@ struct TaskRetry: Sendable {
         }
     }
 
+    /// Has the retry start from the newest checkpoints of the original, or with `isFresh` from none.
+    ///
+    /// `results` are those of an array's chunks.
+    mutating func resume(_ task: TaskStatus, _ results: ChunkResults, isFresh: Bool) {
+        guard let original = task.spec.checkpoint else { return }
+        spec.checkpoint = CheckpointSpec(folder: original.folder, interval: original.interval)
+        guard !isFresh else { return }
+        guard let array = task.spec.array, let members = spec.array?.indices else {
+            spec.checkpoint?.start = task.checkpoint
+            return notices.append(
+                task.checkpoint.map { "the retry resumes from the checkpoint of \($0.time)" }
+                    ?? "the task has no checkpoint, so the retry starts over")
+        }
+        var newest: [UInt32: Checkpoint] = [:]
+        for start in original.memberStarts { newest[start.index] = start.checkpoint }
+        results.forEach(below: array.indices.count) { chunk in
+            if let own = chunk.outputs.checkpoint { newest[array.indices[chunk.number]] = own }
+        }
+        let starts = newest.filter { members.position(of: $0.key) != nil }.sorted {
+            $0.key < $1.key
+        }
+        spec.checkpoint?.memberStarts = starts.map { .init(index: $0.key, checkpoint: $0.value) }
+        notices.append("\(starts.count) of \(members.count) members resume from their checkpoints")
+    }
+
     /// The trees that a node must have to take the retry in, and what users call them.
     var trees: [(tree: BlobDigest, name: String)] {
         [(spec.files?.inputs, "input files"), (spec.array?.entries, "entries")]
@@ -129,6 +154,10 @@ struct TaskRetry: Sendable {
     func isRepeated(by stored: TaskSpec) -> Bool {
         var stored = stored
         (stored.dependencies, stored.retried) = (spec.dependencies, spec.retried)
+        // A newer checkpoint may have reached this node since.
+        if stored.checkpoint?.startTrees.isEmpty == spec.checkpoint?.startTrees.isEmpty {
+            stored.checkpoint = spec.checkpoint
+        }
         (stored.submitter, stored.account) = (spec.submitter, spec.account)
         return stored == spec
     }

@@ -1,0 +1,32 @@
+import ControlAPI
+import Synchronization
+
+/// Tells the user of an attached run when a checkpoint is not stored, and where later attempts begin.
+final class CheckpointNotices: Sendable {
+    private let told = Mutex<Set<String>>([])
+
+    /// Prints what is new about the task; each cause is told once for each attempt.
+    func show(of task: TaskView) {
+        for line in lines(about: task) { Output.error("client: \(line)") }
+    }
+
+    func lines(about task: TaskView) -> [String] {
+        var news: [(key: String, line: String)] = task.attempts.compactMap { attempt in
+            guard let began = attempt.began,
+                attempt.attempt > 1 || began.checkpoint != nil || began.caveat != nil
+            else { return nil }
+            return (
+                attempt.token, "attempt \(attempt.attempt) began \(CheckpointText.start(began))"
+            )
+        }
+        if let warning = task.checkpointWarning {
+            news.append(("\(task.attempt) \(warning.cause)", CheckpointText.warning(warning)))
+        }
+        return told.withLock { told in
+            let lines = news.filter { !told.contains($0.key) }.map(\.line)
+            // Only what the task still has is kept, and the causes of its present attempt.
+            told = Set(news.map(\.key) + told.filter { $0.hasPrefix("\(task.attempt) ") })
+            return lines
+        }
+    }
+}

@@ -1,0 +1,108 @@
+import Model
+
+/// The options that let a task keep its progress.
+extension SpecView {
+    /// The folder comes first, since the interval belongs to it.
+    static let checkpointOptions: [TaskOption] = [
+        TaskOption(
+            "checkpoint", .init("checkpoint", value: "dir"),
+            view: \.checkpoint, spec: \.checkpointFolder, type: .checkpointFolder,
+            help: "Store this folder of /work regularly and when an attempt ends, and put it back "
+                + "for the next attempt or a retry, on any node."),
+        TaskOption(
+            "checkpoint_every_seconds", .init("checkpoint-every", value: "duration"),
+            view: \.checkpointEverySeconds, spec: \.checkpointInterval,
+            type: .duration(
+                in: CheckpointSpec.intervals.lowerBound
+                    .seconds...CheckpointSpec.intervals.upperBound.seconds,
+                "1 second to 7 days"),
+            help: "How often the checkpoint folder is stored, if it has changed (default: 5 "
+                + "minutes)."),
+    ]
+
+    /// Checks the checkpoint options against the others, of which `spec` was made.
+    func checkCheckpoints(in spec: TaskSpec) throws(InvalidInput) {
+        guard let folder = spec.checkpoint?.folder else {
+            guard checkpointEverySeconds != nil else { return }
+            throw InvalidInput(
+                field: "checkpoint_every_seconds", "needs a folder to store; add --checkpoint DIR")
+        }
+        func refusal(_ cause: String) -> InvalidInput { InvalidInput(field: "checkpoint", cause) }
+        if spec.array?.chunkSize ?? 1 > 1 {
+            throw refusal(
+                "cannot be combined with --chunk above 1, since the members of a chunk share one "
+                    + "folder; omit --chunk")
+        }
+        if files?.program != nil {
+            throw refusal(
+                "cannot be combined with files.program, which may run without /work; omit that")
+        }
+        let names = "\(TaskFiles.directory)/\(folder)".pathNames
+        let mounts =
+            spec.volumes.map(\.target) + spec.options.tmpfs.map(\.target)
+            + (spec.software?.folders.map(\.path) ?? [])
+        if let mount = mounts.first(where: { names.starts(with: $0.pathNames) }) {
+            throw refusal(
+                "\(folder) lies in the mount at \(mount), which is not stored; choose another folder"
+            )
+        }
+    }
+}
+
+extension TaskSpec {
+    fileprivate var checkpointFolder: String? {
+        get { checkpoint?.folder }
+        set { checkpoint = newValue.map { CheckpointSpec(folder: $0) } }
+    }
+
+    fileprivate var checkpointInterval: Duration? {
+        get { checkpoint?.interval }
+        set { checkpoint?.interval = newValue ?? CheckpointSpec.intervalDefault }
+    }
+}
+
+extension String {
+    /// The names of a path, without `.`.
+    fileprivate var pathNames: [String] {
+        utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
+            .filter { $0 != "." }
+    }
+}
+
+extension OptionType<String, String> {
+    /// The longest name in a path, as in Linux.
+    private static let nameSizeBytesMax = 255
+    /// The most names in the path; a tree must have room for those below it.
+    private static let depthMax = 64
+
+    /// A relative path, or one that begins with `/work`; the spec has its plain form.
+    fileprivate static let checkpointFolder = parsed(folder, show: { $0 })
+        .accepting("maxLength", TaskFiles.pathSizeBytesMax)
+        .accepting(
+            pattern: #"^(/+work/|[^/])"#,
+            except: #"\u0000|(^|/)\.\.(/|$)|^(/+work)?(\.?/)*\.?$|[^/]{256}"#)
+
+    private static func folder(_ text: String) throws(InvalidInput) -> String {
+        var names = text.pathNames
+        let advice = "name a folder inside \(TaskFiles.directory), such as ckpt"
+        if text.isAbsolutePath {
+            guard names.starts(with: TaskFiles.directory.pathNames) else {
+                throw InvalidInput("\(text) is outside the task's folder; \(advice)")
+            }
+            names.removeFirst()
+        }
+        guard !names.contains("..") else { throw InvalidInput("\(text) contains '..'; \(advice)") }
+        guard !names.isEmpty else {
+            throw InvalidInput("all of \(TaskFiles.directory) cannot be a checkpoint; \(advice)")
+        }
+        let folder = names.joined(separator: "/")
+        guard text.utf8.count <= TaskFiles.pathSizeBytesMax, CheckpointSpec.isValid(folder: folder),
+            names.count <= depthMax, names.allSatisfy({ $0.utf8.count <= nameSizeBytesMax })
+        else {
+            throw InvalidInput(
+                "the path may have \(TaskFiles.pathSizeBytesMax) bytes, \(depthMax) names of "
+                    + "\(nameSizeBytesMax) bytes each, and no NUL")
+        }
+        return folder
+    }
+}

@@ -1,0 +1,35 @@
+import Model
+import NodeIO
+
+/// What came of the requests to store checkpoints since the daemon started.
+struct CheckpointMetrics: Sendable {
+    private var counts: [String: UInt64] = [:]
+    private var storeTimes = DurationHistogram(bounds: DurationHistogram.longBounds)
+
+    /// The causes that the core finds are in tasks' warnings only.
+    private static let results =
+        ["stored", "unchanged"]
+        + CheckpointFailure.Cause.allCases.filter { $0 != .notCopied && $0 != .timedOut }
+        .map(\.rawValue)
+
+    mutating func record(_ result: CheckpointResult, after time: Duration) {
+        switch result {
+        case .stored:
+            counts["stored", default: 0] += 1
+            storeTimes.add(time)
+        case .unchanged: counts["unchanged", default: 0] += 1
+        case .notStored(let failure): counts[failure.cause.rawValue, default: 0] += 1
+        }
+    }
+
+    func add(to text: inout PrometheusText) {
+        for result in Self.results {
+            text.counter(
+                "magpie_checkpoints_total", "Checkpoints that were due on this node, by result.",
+                [("result", result)], counts[result] ?? 0)
+        }
+        text.histogram(
+            "magpie_checkpoint_store_seconds",
+            "Time from when a checkpoint was due until it was on this node's disk.", storeTimes)
+    }
+}
