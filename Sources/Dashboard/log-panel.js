@@ -6,9 +6,10 @@ import { redraw } from "./frame.js";
 import { plain } from "./log-lines.js";
 import { LogStream } from "./log-stream.js";
 import { isStale } from "./poll.js";
+import { withQuery } from "./route.js";
 import { hasEnded } from "./states.js";
 import { capitalize, plural, shortID } from "./text.js";
-import { callout, empty, panel } from "./widgets.js";
+import { callout, empty, panel, step } from "./widgets.js";
 
 /** New output is drawn at most this often. */
 const DRAW_MS = 200;
@@ -47,14 +48,36 @@ export function releaseLog() {
   if (!box()) log = null;
 }
 
-/** @param {Task} task */
-export function logPanel(task) {
+/**
+ * The earlier attempt that the view's address names, if any, and links to its neighbours.
+ * @param {Task} task
+ * @param {import("./route.js").Route} route
+ */
+function chooseAttempt({ attempts }, { query }) {
+  const numbers = attempts.filter(({ started }) => started).map(({ attempt }) => attempt);
+  const last = numbers.length - 1;
+  const named = numbers.indexOf(Number(query.attempt));
+  const position = named < 0 ? last : named;
+  const chooser = last > 0 && h("span.controls",
+    step("Earlier", position > 0 && { attempt: numbers[position - 1] }),
+    h("span", `Attempt ${numbers[position]} of ${numbers[last]}`),
+    step("Later", position < last && { attempt: position + 1 < last ? numbers[position + 1] : null }));
+  return { attempt: position < last ? numbers[position] : undefined, chooser };
+}
+
+/**
+ * @param {Task} task
+ * @param {import("./route.js").Route} route
+ */
+export function logPanel(task, route) {
   if (task.state === "queued" && task.attempts.length === 0) {
     return panel("Log", null, empty("The log appears here when the task starts."));
   }
-  if (log?.stream.id !== task.id) {
+  const { attempt, chooser } = chooseAttempt(task, route);
+  if (log?.stream.id !== task.id || log.stream.part.attempt !== attempt) {
     log?.stream.pause();
-    log = { stream: new LogStream(task.id, outputArrived), lines: h("div"), count: 0, isBehind: false };
+    const stream = new LogStream(task.id, outputArrived, attempt === undefined ? { follow: "true" } : { attempt });
+    log = { stream, lines: h("div"), count: 0, isBehind: false };
   }
   const { stream } = log;
   // A connection to a node that has vanished may never fail by itself.
@@ -65,15 +88,17 @@ export function logPanel(task) {
     const lines = stream.buffer.lines.map((line) => h("div", { key: line.number, class: line.kind }, plain(line)));
     Object.assign(log, { lines: h("div", { after: scrollToEnd }, lines), count: lines.length, isBehind: false });
   }
-  const isFollowing = !stream.hasEnded && !hasEnded(task);
+  const isFollowing = attempt === undefined && !stream.hasEnded && !hasEnded(task);
   const controls = [
     stream.buffer.isCut && h("span.muted", `Last ${plural(log.count, "line")}`),
     isPaused && (isFollowing || log.isBehind)
       ? h("button", { type: "button", onclick: follow }, "Follow")
       : isFollowing && !stream.error && !isStale() && h("span.muted", "Following"),
-    downloadLink(`v1/tasks/${task.id}/logs`, `${shortID(task.id)}.log`, "Download", { class: "button" }),
+    chooser,
+    downloadLink(withQuery(`v1/tasks/${task.id}/logs`, { attempt }),
+      `${shortID(task.id)}${attempt === undefined ? "" : `-attempt-${attempt}`}.log`, "Download", { class: "button" }),
   ];
-  const placeholder = stream.hasEnded ? "The task printed nothing." : "No output yet.";
+  const placeholder = stream.hasEnded ? `The ${chooser ? "attempt" : "task"} printed nothing.` : "No output yet.";
   return panel("Log", controls,
     stream.error && !stream.error.isUnreachable && callout("bad", capitalize(stream.error.message)),
     h("div.log", { tabindex: 0, role: "region", "aria-label": "Output", onscroll: redraw },

@@ -1,4 +1,4 @@
-// Follows one task's log, and resumes after a broken connection without repeating output.
+// Reads or follows one task's log, and resumes after a broken connection without repeating output.
 
 import { asAPIError, request } from "./api.js";
 import { LINES_MAX, LogLines } from "./log-lines.js";
@@ -24,9 +24,11 @@ export class LogStream {
   /**
    * @param {string} id
    * @param {() => void} onChange
+   * @param {{ follow?: "true", attempt?: number, tail?: number }} part Without an attempt, the newest is read.
    */
-  constructor(id, onChange) {
+  constructor(id, onChange, part) {
     this.id = id;
+    this.part = part;
     this.#onChange = onChange;
   }
 
@@ -52,8 +54,9 @@ export class LogStream {
   /** @param {AbortSignal} signal */
   async #read(signal) {
     // One line more than is kept, so that the buffer knows whether there are earlier ones.
-    const start = this.#cursor ? { from: this.#cursor } : { tail: LINES_MAX + 1 };
-    const path = withQuery(`v1/tasks/${this.id}/logs`, { follow: "true", ...start });
+    const { tail = LINES_MAX + 1, ...query } = this.part;
+    const start = this.#cursor ? { from: this.#cursor } : { tail };
+    const path = withQuery(`v1/tasks/${this.id}/logs`, { ...query, ...start });
     const response = await request(path, { signal, headers: { Accept: "application/x-ndjson" } });
     this.error = null;
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
@@ -72,6 +75,7 @@ export class LogStream {
         await new Promise((resolve) => setTimeout(resolve, SLICE_MS));
       }
     }
+    this.hasEnded ||= !query.follow;
   }
 
   /** @param {LogFrame} frame */

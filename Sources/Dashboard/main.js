@@ -3,6 +3,7 @@
 import { actionOverlays } from "./actions.js";
 import { authenticationError, hasToken, setToken } from "./api.js";
 import { h, render } from "./dom.js";
+import { releaseTails } from "./failed-members.js";
 import { onRedraw, redraw } from "./frame.js";
 import { releaseLog } from "./log-panel.js";
 import { nodesView, nodeView } from "./nodes-view.js";
@@ -97,7 +98,7 @@ function page(route) {
 function draw() {
   const route = currentRoute();
   const view = `${route.section}/${route.id}`;
-  const part = `${route.query.before}/${route.query.page}`;
+  const part = `${route.query.before}/${route.query.page}/${route.query.failed}`;
   if (!history.state) history.replaceState({ entry: Math.random() }, "");
   const { entry } = history.state;
   if (drawn) scrollPositions.set(drawn.entry, scrollY);
@@ -105,6 +106,7 @@ function draw() {
 
   pollWhatIsUsed(() => render(root, page(route)));
   releaseLog();
+  releaseTails();
 
   const title = root.querySelector("h1")?.firstChild?.textContent;
   const fullTitle = title ? `${title} · Magpie` : "Magpie";

@@ -9,6 +9,7 @@ import { badge, nodeState } from "./states.js";
 import { taskTable } from "./task-table.js";
 import { capitalize, plural } from "./text.js";
 import { timelineChart } from "./timeline-chart.js";
+import { nodeUsePanel } from "./use-chart.js";
 import {
   callout, empty, facts, fullTime, heading, labelLinks, loaded, paged, panel, rangeChoices, rangeOf, searchField, when,
 } from "./widgets.js";
@@ -75,6 +76,7 @@ export function nodeView(route) {
       heading([h("span.title", node.name), badge(nodeState(node))], nodeButton(node)),
       drainProgress(node),
       panel("Details", null, h("div.across", details(node))),
+      nodeUsePanel(node, route),
       panel("Timeline", rangeChoices(range), loaded(timeline, (data) => timelineChart(data, [node], 280))),
       panel("Running tasks", h("a", { href: link("tasks", { node: node.name }) }, "All tasks of this node"),
         loaded(running, (tasks) => (tasks.length > 0 ? taskTable(tasks) : empty("Nothing is running here.")))),

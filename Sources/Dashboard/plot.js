@@ -2,7 +2,7 @@
 
 import { h, render } from "./dom.js";
 import { look } from "./states.js";
-import { clock } from "./text.js";
+import { clock, dateTime } from "./text.js";
 
 /** @typedef {{ x: number, y: number, width: number, height: number }} Box */
 /**
@@ -171,7 +171,8 @@ export function timeAxis(since, until, left, right) {
   const x = (/** @type {number} */ time) =>
     left + ((Math.min(Math.max(time, since), until) - since) / (until - since)) * (right - left);
   const leastSeconds = (until - since) / 1000 / ((right - left) / 80);
-  const stepMs = 1000 * (TICK_SECONDS.find((seconds) => seconds >= leastSeconds) ?? 86_400);
+  const stepMs =
+    1000 * (TICK_SECONDS.find((seconds) => seconds >= leastSeconds) ?? 86_400 * Math.ceil(leastSeconds / 86_400));
   const zoneMs = new Date(since).getTimezoneOffset() * 60_000;
   /**
    * Paints the grid lines and their times.
@@ -185,7 +186,9 @@ export function timeAxis(since, until, left, right) {
       pen.fillStyle = color("grid");
       pen.fillRect(Math.round(x(time)), top, 1, bottom - top);
       pen.fillStyle = color("muted");
-      const label = clock(time).slice(0, stepMs < 60_000 ? 8 : 5);
+      // Noon has the right date also on the other side of a change to summer time.
+      const isDate = stepMs >= 86_400_000 || (stepMs >= 3_600_000 && clock(time) === "00:00:00");
+      const label = isDate ? dateTime(time + 43_200_000).slice(5, 10) : clock(time).slice(0, stepMs < 60_000 ? 8 : 5);
       if (x(time) > 24 && x(time) < right - 24) pen.fillText(label, x(time), labelY);
     }
     pen.textAlign = "left";

@@ -19,7 +19,7 @@ export const SIGNS = {
 /** @type {Record<string, [Tone, keyof SIGNS] | undefined>} */
 const LOOKS = {
   queued: ["idle", "ring"], claimed: ["busy", "play"], starting: ["busy", "play"], running: ["busy", "play"],
-  complete: ["good", "tick"], failed: ["bad", "cross"], lost: ["warn", "alert"],
+  complete: ["good", "tick"], failed: ["bad", "cross"], lost: ["warn", "alert"], preempted: ["warn", "pause"],
   alive: ["good", "tick"], suspect: ["warn", "alert"], dead: ["bad", "cross"],
   draining: ["warn", "down"], drained: ["idle", "pause"],
   active: ["good", "tick"], paused: ["idle", "pause"],

@@ -2,17 +2,19 @@
 
 import { taskButton } from "./actions.js";
 import { h } from "./dom.js";
+import { failedMembers } from "./failed-members.js";
 import { filesPanel } from "./files.js";
 import { logPanel } from "./log-panel.js";
 import { memberMap } from "./member-map.js";
 import { poll } from "./poll.js";
-import { link } from "./route.js";
+import { link, linkHere } from "./route.js";
 import { mayRead } from "./session.js";
 import { badge, hasEnded } from "./states.js";
 import { taskBadge, userLink } from "./task-table.js";
 import { bytes, capitalize, commandLine, duration, number, plural, shorten, shortID } from "./text.js";
+import { taskUsePanel } from "./use-chart.js";
 import {
-  callout, empty, facts, fullTime, heading, labelLinks, loaded, panel, runTime, table, when,
+  callout, empty, facts, fullTime, heading, labelLinks, loaded, panel, remark, runTime, table, when,
 } from "./widgets.js";
 
 /** How many rows of attempts, parents and the like are shown. */
@@ -26,8 +28,8 @@ export function taskView(route) {
   return loaded(polled, (task) => {
     const name = shorten(task.name ?? commandLine(task.command), 80) + (task.member ? ` [${task.member.index}]` : "");
     const output = () => (mayRead(task)
-      ? [logPanel(task), task.state !== "queued" && filesPanel(task, route)]
-      : panel("Log and files", null, empty("Your role shows the log and files of your own tasks only.")));
+      ? [logPanel(task, route), taskUsePanel(task, route), task.state !== "queued" && filesPanel(task, route)]
+      : panel("Log and files", null, empty("Your role shows the log, use and files of your own tasks only.")));
     return [
       heading([h("span.title", name), taskBadge(task)], taskButton(task)),
       explanations(task),
@@ -35,7 +37,7 @@ export function taskView(route) {
         h("div.stack",
           task.array && memberMap(task, route),
           isWaiting(task) && whyPanel(task),
-          !task.array && output(),
+          task.array ? failedMembers(task, route) : output(),
           attemptsPanel(task), parentsPanel(task)),
         panel("Details", null, details(task))),
     ];
@@ -61,6 +63,8 @@ function explanations(task) {
     task.reason && task.reason !== waitsFor &&
       callout(task.state === "failed" ? "bad" : "idle", capitalize(task.reason)),
     array?.stop_reason && array.stop_reason !== task.reason && callout("warn", capitalize(array.stop_reason)),
+    task.checkpoint_warning &&
+      callout("warn", h("strong", "Checkpoint not stored: "), task.checkpoint_warning.message),
   ];
 }
 
@@ -86,19 +90,33 @@ function whyPanel(task) {
   }));
 }
 
+const showLog = () => document.querySelector("[aria-label=Log]")?.scrollIntoView({ block: "nearest" });
+
 /** @param {Task} task */
-function attemptsPanel({ attempts }) {
+function attemptsPanel(task) {
+  const { attempts } = task;
+  const hasLogs = mayRead(task) && attempts.filter(({ started }) => started).length > 1;
   const note = attempts.length > ROWS_MAX && h("span.muted", `Last ${ROWS_MAX} of ${number(attempts.length)}`);
   return attempts.length > 0 && panel("Attempts", note, table([
-    ["#", "tiny muted", (attempt) => attempt.attempt],
-    ["State", "state", (attempt) => badge(attempt.state)],
+    ["#", "tiny muted", ({ attempt, started }) => (hasLogs && started
+      ? h("a", { href: linkHere({ attempt }), title: `Show the log of attempt ${attempt}`, onclick: showLog }, attempt)
+      : attempt)],
+    ["State", "state", (attempt) => badge(attempt.preempted_for ? "preempted" : attempt.state)],
     ["Node", "short wide", (attempt) => attempt.node],
     ["Started", "short muted wider", (attempt) => when(attempt.started ?? attempt.claimed)],
     ["Run time", "short wide", runTime],
-    ["Result", "wrap", ({ exit_code: code, reason }) =>
-      [code !== null && `exit ${code}`, reason].filter(Boolean).join(": ")],
+    [attempts.some(({ began }) => began) ? "Start and result" : "Result", "wrap", (attempt) => [
+      attempt.began && beginning(attempt.began),
+      [attempt.exit_code !== null && `exit ${attempt.exit_code}`, attempt.reason].filter(Boolean).join(": "),
+      attempt.preempted_for && [" ", h("a", { href: link(`tasks/${attempt.preempted_for}`) }, "See that task.")],
+    ]],
   ], attempts.slice(-ROWS_MAX).reverse(), (attempt) => attempt.token));
 }
+
+/** @param {NonNullable<Attempt["began"]>} began */
+const beginning = ({ checkpoint, message }) => h("div", { class: message ? "bad" : "muted" },
+  checkpoint ? `began at the checkpoint of ${fullTime(checkpoint)}` : "began without a checkpoint",
+  message && `: ${message}`);
 
 /** @param {string} id */
 const taskLink = (id) => h("a.mono", { href: link(`tasks/${id}`) }, shortID(id));
@@ -108,9 +126,11 @@ function parentsPanel({ dependencies = [] }) {
   const unmetFirst = [...dependencies].sort((a, b) => Number(a.met) - Number(b.met));
   const note = h("span.muted", `${dependencies.filter(({ met }) => met).length} of ${dependencies.length} met`);
   return dependencies.length > 0 && panel("Dependencies", note, table([
-    ["Task", "short", (parent) => taskLink(parent.task)],
+    ["Task", "", ({ task: id, name, command }) => (name || command
+      ? [h("a", { href: link(`tasks/${id}`), class: !name && "mono" }, name ?? command), remark(shortID(id), "mono")]
+      : taskLink(id))],
     ["State", "state", (parent) => parent.state && badge(parent.state)],
-    ["Condition", "", (parent) => `${parent.condition}, ${parent.met ? "met" : "not met"}`],
+    ["Condition", "long wrap", (parent) => `${parent.condition}, ${parent.met ? "met" : "not met"}`],
   ], unmetFirst.slice(0, ROWS_MAX), (parent) => parent.task));
 }
 
@@ -125,6 +145,23 @@ function use(task) {
   /** @type {import("./poll.js").Polled<Stats>} */
   const { data, error } = poll(`v1/tasks/${task.id}/stats`, 3000, 1000);
   return data && !error && `${cpu(data.usage.cpu_seconds)}, ${bytes(data.memory)} now`;
+}
+
+/**
+ * The newest checkpoint, which only those see who may see the task's files.
+ * @param {Task} task
+ */
+function newestCheckpoint(task) {
+  const { checkpoint, spec } = task;
+  if (!spec?.checkpoint) return null;
+  const every = spec.checkpoint_every_seconds;
+  const none = mayRead(task) && !task.array && (hasEnded(task) ? "none was stored" : "none yet");
+  return [
+    checkpoint
+      ? [when(checkpoint.time), `, ${bytes(checkpoint.files.size_bytes)}`, checkpoint.final && ", at an attempt's end"]
+      : none,
+    h("div.muted", h("span.mono", `${spec.checkpoint}/`), every && `, every ${duration(every * 1000)}`),
+  ];
 }
 
 /** @param {Task} task */
@@ -149,11 +186,12 @@ function details(task) {
     ["Started", fullTime(task.started)],
     ["Ended", task.ended && hasEnded(task) && [fullTime(task.ended), task.unconfirmed && " (not yet confirmed)"]],
     ["Run time", runTime(task)],
+    ["Checkpoint", newestCheckpoint(task)],
     ["Reserves", reserves?.filter(Boolean).join(", ")],
     ["Used", use(task)],
     ["Image", spec?.image],
     ["Timeout", spec?.timeout_seconds && duration(spec.timeout_seconds * 1000)],
-    ["Priority", task.priority],
+    ["Priority", spec?.preemptible ? `${task.priority ?? 0}, preemptible` : task.priority],
     ["Restart", task.restart],
     ["Constraints", spec?.constraints?.join(", ")],
     ["Labels", labelLinks("tasks", task.labels ?? [])],

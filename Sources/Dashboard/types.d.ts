@@ -19,6 +19,11 @@ type Overview = { node: string; tasks: Counts; queued: number; running: number; 
 
 type Sample = { time_ms: number; queued: number; running: number };
 type QueueHistory = { now_ms: number; interval_seconds: number; samples: Sample[] };
+type UseSample = Amount & { time_ms: number };
+type UseSeries = {
+  node: string; attempt?: number; interval_seconds?: number; samples: UseSample[]; unavailable?: string;
+};
+type UseHistory = { now_ms: number; series: UseSeries[]; omitted: number };
 
 type Span = {
   task: string; name: string; submitter?: string; node: string; node_id: string; attempt: number; state: string;
@@ -38,10 +43,12 @@ type SubmitterUsage = {
 type Attempt = {
   attempt: number; token: string; node: string; state: string; reason: string;
   exit_code: number | null; claimed: string | null; started: string | null; ended: string | null;
+  began?: { checkpoint?: string; message?: string }; preempted_for?: string;
 };
 type Spec = {
   cpus?: number; memory?: number; gpus?: number; image?: string; resources?: string[]; constraints?: string[];
   timeout_seconds?: number; unnamed_limits?: string[];
+  checkpoint?: string; checkpoint_every_seconds?: number; preemptible?: boolean;
 };
 type Task = {
   id: string; state: string; command: string[]; name: string | null; labels: string[] | null; reason: string;
@@ -51,9 +58,11 @@ type Task = {
   attempts: Attempt[]; spec: Spec | null; usage: { cpu_seconds: number; memory_peak: number } | null;
   waits_for: string | null; waiting?: { reason: string; remedy?: string | null; seconds_left?: number | null };
   outputs?: { files?: { digest?: string; size_bytes: number; entries: number }; error?: string; lost?: boolean };
+  checkpoint?: { time: string; final: boolean; files: { size_bytes: number } };
+  checkpoint_warning?: { message: string };
   array?: { members: number; chunks: number; counts: Counts; failed_indices?: string; stop_reason?: string };
   member?: { array: string; index: number; entry?: string };
-  dependencies?: { task: string; condition: string; state?: string; met: boolean }[];
+  dependencies?: { task: string; condition: string; state?: string; met: boolean; name?: string; command?: string }[];
 };
 type Why = { node: string; reason: string; ahead?: string };
 type Stats = { memory: number; pids: number; usage: { cpu_seconds: number } };

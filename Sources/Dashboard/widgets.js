@@ -139,7 +139,7 @@ export const step = (title, changes) => h("a.button", {
 /**
  * The page of a list that a parameter of the view names, and links to its neighbours.
  * @template T
- * @param {T[]} items
+ * @param {{ length: number, slice: (from: number, to: number) => T[] }} items
  * @param {number} size
  * @param {import("./route.js").Route} route
  * @param {string} parameter

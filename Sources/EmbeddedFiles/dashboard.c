@@ -11,6 +11,9 @@ static const unsigned char api_js[] = {
 static const unsigned char dom_js[] = {
 #embed "../Dashboard/dom.js"
 };
+static const unsigned char failed_members_js[] = {
+#embed "../Dashboard/failed-members.js"
+};
 static const unsigned char files_js[] = {
 #embed "../Dashboard/files.js"
 };
@@ -22,6 +25,9 @@ static const unsigned char icon_svg[] = {
 };
 static const unsigned char index_html[] = {
 #embed "../Dashboard/index.html"
+};
+static const unsigned char line_chart_js[] = {
+#embed "../Dashboard/line-chart.js"
 };
 static const unsigned char log_lines_js[] = {
 #embed "../Dashboard/log-lines.js"
@@ -89,6 +95,9 @@ static const unsigned char timeline_chart_js[] = {
 static const unsigned char timeline_view_js[] = {
 #embed "../Dashboard/timeline-view.js"
 };
+static const unsigned char use_chart_js[] = {
+#embed "../Dashboard/use-chart.js"
+};
 static const unsigned char users_view_js[] = {
 #embed "../Dashboard/users-view.js"
 };
@@ -103,10 +112,12 @@ static const magpie_embedded_file files[] = {
     {"actions.js", actions_js, sizeof actions_js},
     {"api.js", api_js, sizeof api_js},
     {"dom.js", dom_js, sizeof dom_js},
+    {"failed-members.js", failed_members_js, sizeof failed_members_js},
     {"files.js", files_js, sizeof files_js},
     {"frame.js", frame_js, sizeof frame_js},
     {"icon.svg", icon_svg, sizeof icon_svg},
     {"index.html", index_html, sizeof index_html},
+    {"line-chart.js", line_chart_js, sizeof line_chart_js},
     {"log-lines.js", log_lines_js, sizeof log_lines_js},
     {"log-panel.js", log_panel_js, sizeof log_panel_js},
     {"log-stream.js", log_stream_js, sizeof log_stream_js},
@@ -129,6 +140,7 @@ static const magpie_embedded_file files[] = {
     {"text.js", text_js, sizeof text_js},
     {"timeline-chart.js", timeline_chart_js, sizeof timeline_chart_js},
     {"timeline-view.js", timeline_view_js, sizeof timeline_view_js},
+    {"use-chart.js", use_chart_js, sizeof use_chart_js},
     {"users-view.js", users_view_js, sizeof users_view_js},
     {"widgets.css", widgets_css, sizeof widgets_css},
     {"widgets.js", widgets_js, sizeof widgets_js},

@@ -24,6 +24,14 @@ export async function eventually(what, probe) {
   throw new Error(`never: ${typeof what === "function" ? await what() : what}`);
 }
 
+/** Runs one named part of a test. */
+export async function step(name, body) {
+  const began = Date.now();
+  console.log(name);
+  await body();
+  console.log(`  passed in ${Date.now() - began} ms`);
+}
+
 /** Runs `client dashboard` for the node in MAGPIE_NODE, and returns its link. */
 export async function startDashboard(client) {
   const child = spawnChild([client, "dashboard", "--no-open"], { stdio: ["ignore", "pipe", "pipe"] });

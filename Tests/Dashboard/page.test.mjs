@@ -8,7 +8,8 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { json } from "node:stream/consumers";
 import { promisify } from "node:util";
-import { Browser, eventually, startDashboard } from "./browser.mjs";
+import { Browser, eventually, startDashboard, step } from "./browser.mjs";
+import { watchesLongJobs } from "./long-jobs.mjs";
 
 const { PROGRAMS, DATA_DIR, SHARED, API } = process.env;
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
@@ -36,13 +37,6 @@ function setHidden(value) {
   document.dispatchEvent(new Event("visibilitychange"));
 }
 
-async function step(name, body) {
-  const began = Date.now();
-  console.log(name);
-  await body();
-  console.log(`  passed in ${Date.now() - began} ms`);
-}
-
 const browser = new Browser();
 const otherSite = createServer((_, response) => response.setHeader("Content-Type", "text/html").end("<p>Another site"));
 try {
@@ -52,6 +46,7 @@ try {
   await showsTheTruth(page, ids);
   await followsATask(page, ids);
   await worksByKeyboard(page, ids);
+  await watchesLongJobs(page, ids, { api, submit, reaches, markup: MARKUP });
   await keepsOthersOut(page, ids);
   await acts(page, ids);
   await followsRoles(ids);
@@ -84,7 +79,7 @@ async function showsTheTruth(page, ids) {
     const nodeID = (await api("/v1/nodes")).find(({ name }) => name === node).id;
     const views = [
       ["", /Running 1 .*Queued 20,052 .*Failed tasks 1 .*2 of 2 .*38% 1.5 of 4/],
-      ["nodes", /node1 alive leader .*node2 alive/],
+      ["nodes", /node1 alive leader .*node2 node=node2 alive/],
       [`nodes/${nodeID}`, /1.5 of 2 [\d.]+ used .*running sh -c/],
       ["timeline", /1 complete 1 failed 1 running/],
       ["users", /root 38% 1.5 64 MiB 1 20.1K .*Usage .*root .* 5 1/],
@@ -253,7 +248,7 @@ async function acts(page, ids) {
     await page.press(..."<b>fan", "Enter");
     await page.shows("tbody", /node2 <b>fan drain(ing|ed)/);
     await page.click("button", "Resume");
-    await page.shows("tbody", "node2 alive");
+    await page.shows("tbody", "node2 node=node2 alive");
     await page.go("schedules");
     await page.click("button", "Pause");
     await page.shows("tbody", "paused nightly");
@@ -296,6 +291,8 @@ async function followsRoles(ids) {
       assert.equal(await page.text("main button"), buttons, route);
     }
     await page.shows("main", "your own tasks only");
+    await page.go(`tasks/${ids.array}`);
+    await page.shows(".failures", /^Member Result 2 failed exit 1 on node\d after \w+$/);
     assert.deepEqual(page.problems.filter((problem) => !/status of 401/.test(problem)), []);
   });
 }

@@ -10,7 +10,8 @@ import Testing
 struct DashboardTests {
     @Test func `the page shows the cluster, acts on it, and says when it is stale`() async throws {
         let api = LoopbackAddresses.draw(1)[0]
-        try await TestCluster.run(of: 2, ownOptions: [0: ["--api", api]]) { cluster in
+        let options = [0: ["--api", api], 1: ["--label", "node=node2"]]
+        try await TestCluster.run(of: 2, ownOptions: options) { cluster in
             let node = cluster.nodes[0]
             let settings = [
                 "PROGRAMS": Program.folder.path, "DATA_DIR": node.dataDirectory.path,

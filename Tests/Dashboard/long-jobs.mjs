@@ -1,0 +1,69 @@
+// The steps of page.test.mjs about jobs that run long: their use over time, attempts, checkpoints and failures.
+
+import assert from "node:assert/strict";
+import { step } from "./browser.mjs";
+
+const USE = "[aria-label='CPU and memory']";
+
+export async function watchesLongJobs(page, ids, helpers) {
+  await showsAttempts(page, ids, helpers);
+  await showsFailures(page, ids, helpers);
+}
+
+/** Checks that the view fits a phone, and that no text has become markup. */
+async function isSound(page) {
+  await page.resize(375, 700);
+  await page.until("the view fits a phone", () => document.documentElement.scrollWidth === 375);
+  assert.equal(await page.run(() => document.querySelectorAll("main img, main b").length), 0);
+  await page.resize(1280, 900);
+}
+
+async function showsAttempts(page, ids, { api, submit, reaches }) {
+  await step("a task on another node shows its use through its attempts, and the log of each", async () => {
+    // The shell holds 20 MB.
+    const script = "held=$(head -c 20000000 /dev/zero | tr '\\0' x); echo token $MAGPIE_FENCING_TOKEN; sleep 600";
+    ids.train = await submit("train", script, { restart: "on-failure:3", constraints: ["node=node2"] });
+    await page.go(`tasks/${ids.train}`);
+    await page.shows(USE, /Last: [\d.]+ cores?, (19|[2-6]\d)[\d.]* MiB/);
+    const first = (await api(`/v1/tasks/${ids.train}`)).token;
+    await api(`/v1/tasks/${ids.train}/signal`, { signal: 9 });
+    await page.shows("[aria-label=Log] header", "Attempt 2 of 2");
+    await page.tabTo(`${USE} canvas`);
+    await page.shows("canvas:focus + .tip", /cores? .*B Attempt 1 on node2/);
+    await page.until("the second attempt is measured", () => {
+      document.activeElement.dispatchEvent(new KeyboardEvent("keydown", { key: "End" }));
+      return document.querySelector("canvas:focus + .tip").textContent.includes("Attempt 2 on node2");
+    });
+    await page.click("[aria-label=Attempts] td a", "1");
+    await page.shows(".log", new RegExp(`^token ${first}$`));
+    assert.match(await page.run(() => document.querySelector("[aria-label=Log] a[download]").href), /attempt=1$/);
+    await isSound(page);
+    await page.click("[aria-label=Log] a", "Later");
+    await page.shows(".log", new RegExp(`^token ${(await api(`/v1/tasks/${ids.train}`)).token}$`));
+    await page.go(`nodes/${(await api("/v1/nodes")).find(({ name }) => name === "node2").id}?use=15m`);
+    await page.shows(USE, /Most memory: (19|[2-9]\d)[\d.]* MiB/);
+  });
+  await step("parents have their names, or else their commands", async () => {
+    const dependencies = [{ task: ids.train }, { task: ids.job, condition: "any" }];
+    await page.go(`tasks/${await submit("report", "true", { dependencies })}`);
+    await page.shows("[aria-label=Dependencies] tbody", /^train \w{8} running .* sh -c echo '<img .* failed any, met$/);
+    await isSound(page);
+    await api(`/v1/tasks/${ids.train}/cancel`, {});
+    await reaches(ids.train, "canceled");
+  });
+}
+
+async function showsFailures(page, ids, { submit, markup }) {
+  await step("an array lists its failed members in pages, with the ends of their logs", async () => {
+    const script = `i=$MAGPIE_ARRAY_INDEX; seq 9; echo '${markup}' $i; [ $((i % 2)) = 0 ] && [ $i != 24 ] || exit 7`;
+    const id = await submit("odd", script, { array: { indices: "1-24", chunk: 8 } });
+    await page.go(`tasks/${id}`);
+    await page.shows("[aria-label='Failed members']", /^Failed members 13 of 24 .* 1–10 of 13/);
+    const row = (index) => `${index} failed exit 7 on node\\d after \\w+ 6 7 8 9 <img [^/]*/b> ${index}`;
+    await page.shows(".failures tbody", new RegExp(`^${[1, 3, 5, 7, 9, 11, 13, 15, 17, 19].map(row).join(" ")}$`));
+    await isSound(page);
+    await page.click("footer a", "Next");
+    await page.shows(".failures tbody", new RegExp(`^${[21, 23, 24].map(row).join(" ")}$`));
+    assert.equal(page.requests.filter((url) => url.includes(`${id}_21/logs`)).length, 1);
+  });
+}
