@@ -68,6 +68,7 @@ struct TeamTests {
             try await cluster.nodes[1].start(["start"])
             chmod(cluster.shared.path, 0o1777)
             try await checkPrivacy(alice, bob, cluster)
+            try await checkCheckpoints(alice, bob)
             try await checkAccount(of: bob, group: group, beside: alice, cluster)
             try await checkFairShare(alice, bob, cluster)
             try await checkConnections(of: alice, beside: bob)
@@ -110,6 +111,16 @@ struct TeamTests {
         try await bob.output("client run --name job true")
         #expect(try await alice.output("client logs job") == "up")
         try await alice.output("client cancel \(running)")
+    }
+
+    private func checkCheckpoints(_ alice: Member, _ bob: Member) async throws {
+        let script = "test -e ckpt/n || { echo secret >ckpt/n; exit 1; }"
+        let id = try await alice.output("client run -d --checkpoint ckpt sh -c '\(script)'")
+        try await alice.output("! client wait \(id)")
+        #expect(try await alice.output("client cp \(id):ckpt/n -") == "secret")
+        try await alice.output("client wait $(client retry \(id))")
+        try await bob.expectRefusal("client cp \(id):ckpt/n -", "belongs to \(alice.id)")
+        #expect(try await !bob.output("client status \(id) -o json").contains("sha256:"))
     }
 
     private func checkAccount(

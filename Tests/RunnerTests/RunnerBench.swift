@@ -83,6 +83,7 @@ final class RunnerBench: @unchecked Sendable {
         // Who is dead sees to nothing any more.
         part(ContainerWatcher.self).stop()
         resources.watch?.stop()
+        part(ContainerCheckpoints.self).endAll()
         runner = try RunnerBench.runner(folder, settings)
         runner.arm(until: Instant(nanoseconds: magpie_boottime()) + .seconds(600))
         lock.withLock { seen = [:] }
