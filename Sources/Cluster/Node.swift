@@ -34,6 +34,8 @@ package struct Node: Sendable {
     var schedules: Schedules
     var gate: StartGate
     var supervisor: ContainerSupervisor
+    var checkpoints: CheckpointTaker
+    var inquiries: CheckpointInquiries
     var lease: LeaseKeeper
     var writes: PendingWrites
     var bulkCancels = BulkCancels()
@@ -101,7 +103,10 @@ package struct Node: Sendable {
         clock = NodeClock(boot.wallTime, configuration, at: now)
         queryCounter = QueryCounter(using: &random)
         trees = TreeService(node: id, configuration, table, counter: queryCounter)
-        snapshots = Snapshots(node: id, timing: BlobTiming(profile: configuration.profile))
+        let timing = BlobTiming(profile: configuration.profile)
+        snapshots = Snapshots(node: id, timing: timing)
+        checkpoints = CheckpointTaker(timing: timing, mutation: configuration.mutation)
+        inquiries = CheckpointInquiries(timing: timing)
         features = FeatureGate(level: configuration.features, restored: boot.image)
         self.random = random
         membership.requiredFeatures = min(trees.index.requiredFeatures, configuration.features)
@@ -233,6 +238,9 @@ package struct Node: Sendable {
         case .logs(let timer): logs.expired(timer, table, membership, &queryCounter, at: now)
         case .trees(let timer): trees.expired(timer, at: now)
         case .snapshot(let id): snapshots.expired(id, membership, at: now)
+        case .checkpoints(let timer):
+            checkpoints.expired(timer, checkpointContext(of: timer.attempt, at: now))
+        case .checkpointInquiry(let number): inquiries.poll(number, at: now)
         case .lifecycle(let timer): lifecycle.expired(timer, replica, lock, membership)
         case .admin(let timer): admin.expired(timer, membership, lock, at: now)
         }

@@ -16,6 +16,10 @@ enum BlobMessage: Equatable {
     case snapshotAnswer(SnapshotID, Result<FileTree, Refusal>?)
     /// An operator has forgotten this member with an older version, as of this incarnation.
     case forgotten(NodeID, incarnation: UInt64)
+    /// Which checkpoints of this task do you know? Only for nodes with `FeatureLevel.release3`.
+    case checkpointQuery(UInt64, TaskID)
+    /// The checkpoints that the sender's table has.
+    case checkpointAnswer(UInt64, CheckpointRegister)
 
     /// A tree that a peer is asked to keep.
     struct KeepRequest: Equatable, Sendable {
@@ -50,6 +54,8 @@ enum BlobMessage: Equatable {
         case snapshotQuery = 5
         case snapshotAnswer = 6
         case forgotten = 7
+        case checkpointQuery = 8
+        case checkpointAnswer = 9
     }
 }
 
@@ -87,6 +93,12 @@ extension BlobMessage: WireCodable {
         case .forgotten(let node, let incarnation):
             begin(.forgotten, incarnation)
             node.encode(into: &writer)
+        case .checkpointQuery(let id, let task):
+            begin(.checkpointQuery, id)
+            task.encode(into: &writer)
+        case .checkpointAnswer(let id, let register):
+            begin(.checkpointAnswer, id)
+            register.encode(into: &writer)
         }
     }
 
@@ -114,6 +126,9 @@ extension BlobMessage: WireCodable {
         case .snapshotAnswer:
             self = .snapshotAnswer(SnapshotID(number), try BlobMessage.result(from: &reader))
         case .forgotten: self = .forgotten(try NodeID(from: &reader), incarnation: number)
+        case .checkpointQuery: self = .checkpointQuery(number, try TaskID(from: &reader))
+        case .checkpointAnswer:
+            self = .checkpointAnswer(number, try CheckpointRegister(from: &reader))
         }
     }
 

@@ -6,6 +6,10 @@ package struct BlobTiming: Hashable, Sendable {
     package let unnamedGrace: Duration
     /// How long a tree that was just stored or promised is kept when the store is nearly full.
     package let evictionGrace: Duration
+    /// How long a checkpoint is kept after newer ones have taken its place.
+    package let supersededGrace: Duration
+    /// How long an attempt waits for the members to tell of its task's checkpoints.
+    package let inquiryWait: Duration
     /// How long a task waits for inputs that no node can get, before it fails.
     package let inputsWait: Duration
     /// How long storing a task's files may take.
@@ -26,6 +30,8 @@ package struct BlobTiming: Hashable, Sendable {
         let isLocal = profile == .local
         unnamedGrace = .seconds(isLocal ? 60 : 3_600)
         evictionGrace = .seconds(isLocal ? 10 : 300)
+        supersededGrace = .seconds(isLocal ? 5 : 30)
+        inquiryWait = .seconds(isLocal ? 2 : 5)
         inputsWait = .seconds(isLocal ? 30 : 600)
         storeWait = .seconds(isLocal ? 60 : 1_800)
         logStoreWait = .seconds(isLocal ? 10 : 60)

@@ -14,6 +14,7 @@ enum MissingInputs {
     /// Says what a missing tree is to a task, unless it is the task's own inputs.
     static func cause(_ cause: String, of tree: BlobDigest, in spec: TaskSpec) -> String {
         if tree == spec.entries?.digest { return "the array's entries: \(cause)" }
+        if tree == spec.checkpoint?.start?.tree.digest { return "its checkpoint: \(cause)" }
         if let folder = spec.software?.folders.first(where: { $0.tree.digest == tree }) {
             // The reason is stored in every attempt's row, and a path may be long.
             return "the folder \(folder.path.suffix(pathLengthMax)): \(cause)"

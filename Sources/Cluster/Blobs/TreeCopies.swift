@@ -10,6 +10,7 @@ struct TreeCopies: Sendable {
         case client(RequestID)
         case submission(RequestID)
         case outputs(ContainerID)
+        case checkpoint(ContainerID)
         case repair
     }
 

@@ -4,7 +4,7 @@ import Model
 struct TreeIndex: Sendable {
     /// What a tree is to a task.
     private enum Role: Sendable {
-        /// The inputs or entries of a task that has not ended, or outputs whose close is pending.
+        /// The inputs or entries of a task that has not ended, its checkpoints, or outputs whose close is pending.
         case pinned
         /// The inputs of a task that has ended.
         case inputs
@@ -17,6 +17,7 @@ struct TreeIndex: Sendable {
     private struct Reference: Equatable, Sendable {
         let tree: BlobDigest
         let role: Role
+        var isCheckpoint = false
     }
 
     /// What all tasks together need a tree for.
@@ -89,6 +90,11 @@ struct TreeIndex: Sendable {
 
     func isNamed(_ tree: BlobDigest, by submitter: String) -> Bool {
         claims[Claim(tree: tree, submitter: submitter)] != nil
+    }
+
+    /// The trees that a record names as its checkpoints.
+    func checkpoints(of task: TaskID) -> [BlobDigest] {
+        entries[task]?.references.filter(\.isCheckpoint).map(\.tree) ?? []
     }
 
     // MARK: Events
@@ -233,6 +239,8 @@ struct TreeIndex: Sendable {
         if record.isResultPage {
             for (_, result) in record.results.entries {
                 add(result.outputs, isPending: false, result.node, result.ended)
+                guard let tree = result.outputs.checkpoint?.tree.digest else { continue }
+                found.append((Reference(tree: tree, role: .files), result.node, result.ended))
             }
             return found
         }
@@ -240,6 +248,15 @@ struct TreeIndex: Sendable {
         for tree in record.spec.submittedTrees {
             let reference = Reference(tree: tree, role: outcome == nil ? .pinned : .inputs)
             found.append((reference, attempts.last { $0.started != nil }?.node, nil))
+        }
+        // The newest checkpoint of an ended task is kept like its outputs.
+        for checkpoint in record.checkpoints.prefix(
+            outcome == nil ? CheckpointRegister.countMax : 1)
+        {
+            let reference = Reference(
+                tree: checkpoint.tree.digest, role: outcome == nil ? .pinned : .files,
+                isCheckpoint: true)
+            found.append((reference, attempts.last { $0.token == checkpoint.token }?.node, nil))
         }
         for row in attempts where row.phase.isTerminal {
             let isPending = outcome == nil && row.token == attempts.last?.token

@@ -2,13 +2,16 @@ import Model
 
 /// Knows the file trees on this node's disk, and decides which ones to drop.
 ///
-/// A tree that no task names is dropped after a grace period. When the store is nearly full, the
+/// A tree that no task names is dropped after a grace period, which is short for an old
+/// checkpoint. When the store is nearly full, the
 /// order is: such trees, then inputs of ended tasks, then the oldest outputs and logs.
 struct TreeRetention: Sendable {
     private struct Entry: Sendable {
         let stored: StoredTree
         /// When the tree was last stored, or promised to a client or a peer.
         var promised: Instant
+        /// Whether it is an old checkpoint that nobody has asked for since.
+        var isSuperseded = false
     }
 
     /// Eviction starts above this share of the budget, so that uploads still find room.
@@ -82,12 +85,23 @@ struct TreeRetention: Sendable {
     }
 
     /// A client or a peer counts on a stored tree; its grace period starts again.
-    mutating func promise(_ tree: BlobDigest, at now: Instant) { trees[tree]?.promised = now }
+    mutating func promise(_ tree: BlobDigest, at now: Instant) {
+        trees[tree]?.promised = now
+        trees[tree]?.isSuperseded = false
+    }
+
+    /// A tree was a checkpoint, so no task that names it is likely to be on its way.
+    mutating func supersede(_ tree: BlobDigest, at now: Instant) -> [Action] {
+        guard unnamed[tree] != nil else { return [] }
+        trees[tree]?.isSuperseded = true
+        return alarm.set(now + timing.supersededGrace)
+    }
 
     /// The table has begun or ceased to name a tree.
     mutating func setNamed(_ tree: BlobDigest, _ isNamed: Bool, at now: Instant) -> [Action] {
         guard trees[tree] != nil else { return [] }
         unnamed[tree] = isNamed ? nil : now
+        trees[tree]?.isSuperseded = false
         return isNamed ? [] : alarm.set(now + timing.evictionGrace)
     }
 
@@ -141,10 +155,9 @@ struct TreeRetention: Sendable {
 
     private func expired(isInUse: (BlobDigest) -> Bool, at now: Instant) -> [BlobDigest] {
         unnamed.compactMap { tree, since -> BlobDigest? in
-            guard now - since >= timing.unnamedGrace, let entry = trees[tree],
-                now - entry.promised >= timing.unnamedGrace, !isInUse(tree)
-            else { return nil }
-            return tree
+            guard let entry = trees[tree] else { return nil }
+            let grace = entry.isSuperseded ? timing.supersededGrace : timing.unnamedGrace
+            return now - max(since, entry.promised) >= grace && !isInUse(tree) ? tree : nil
         }.sorted()
     }
 

@@ -17,6 +17,8 @@ struct TreeService: Sendable {
         case hint(BlobDigest, holder: NodeID)
         /// Keep the outputs of a task or array from being evicted, or stop doing so.
         case pinOutputs(of: TaskID, Bool)
+        /// Drop a checkpoint soon unless a task names it: a newer one has taken its place.
+        case supersede(BlobDigest)
         /// Put every tree on another node, and if possible on none of these; see `startHandover`.
         case handOver(avoiding: [NodeID])
         case findSources(BlobDigest, excluding: [NodeID])
@@ -83,6 +85,7 @@ struct TreeService: Sendable {
             return []
         case .pinOutputs(let task, let isNeeded):
             return index.pinOutputs(of: task, isNeeded).flatMap { watch($0, at: now) }
+        case .supersede(let tree): return stored.supersede(tree, at: now)
         case .handOver(let nodes):
             avoided = peers.allSatisfy(nodes.contains) ? [] : nodes
             return startHandover(at: now)
@@ -98,10 +101,12 @@ struct TreeService: Sendable {
     /// A task's record has changed, or was collected.
     mutating func taskChanged(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
         let record = table.record(task)
+        let checkpoints = record?.spec.checkpoint == nil ? [] : index.checkpoints(of: task)
         let trees = record.map { index.update($0, table) } ?? index.remove(task, table)
         for sketch in record?.spec.sketches ?? [] { stored.describe(sketch) }
         return trees.flatMap { tree in
             stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)
+                + (checkpoints.contains(tree) ? stored.supersede(tree, at: now) : [])
         }
     }
 
@@ -301,6 +306,7 @@ struct TreeService: Sendable {
             return [.reply(request, .treeCopies(count))]
         case .submission(let request): return [.inputsCopied(request, copies: count)]
         case .outputs(let container): return [.supervisor(.outputCopied(container, tree))]
+        case .checkpoint(let container): return [.checkpoints(.copied(container, copies: count))]
         case .repair: return repair.copied(isStored: !holders.isEmpty, stored, index, at: now)
         }
     }

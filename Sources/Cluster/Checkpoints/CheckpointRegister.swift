@@ -37,12 +37,16 @@ package struct CheckpointRegister: Hashable, Sendable {
         self.note = note
     }
 
-    var isEmpty: Bool { checkpoints.isEmpty && note == nil }
-
     /// Why the last try failed, unless a later one has succeeded.
     var warning: CheckpointFailure? {
         guard let note, let newest = checkpoints.first else { return note?.failure }
         return (newest.token, newest.sequence) < (note.token, note.sequence) ? note.failure : nil
+    }
+
+    /// The highest sequence that an attempt is known to have used.
+    func lastSequence(of token: FencingToken) -> UInt64? {
+        let used = checkpoints.filter { $0.token == token }.map(\.sequence)
+        return (used + (note.map { $0.token == token ? [$0.sequence] : [] } ?? [])).max()
     }
 
     @discardableResult
@@ -89,19 +93,33 @@ extension CheckpointRegister: WireCodable {
 }
 
 extension TaskRecord {
-    /// The record's field as it has arrived.
-    var checkpointRegister: CheckpointRegister { content.checkpoints?.content ?? .init() }
-
-    /// What an attempt can start from, best first: the task's own checkpoints, then a retry's start.
-    ///
-    /// An attempt's end names its last checkpoint too, and may arrive before the field.
-    var checkpoints: [Checkpoint] {
-        guard let settings = spec.checkpoint else { return [] }
-        var register = checkpointRegister
+    /// The record's field, with the checkpoints that the ends of attempts name: those may arrive first.
+    var knownCheckpoints: CheckpointRegister {
+        guard let settings = spec.checkpoint else { return CheckpointRegister() }
+        var register = content.checkpoints?.content ?? CheckpointRegister()
         for reason in attempts.map(\.reason) + [outcome?.reason ?? ""] {
             guard let named = reason.outputs.checkpoint, named != settings.start else { continue }
             register.join(CheckpointRegister(named))
         }
-        return register.checkpoints + (settings.start.map { [$0] } ?? [])
+        return register
+    }
+
+    /// What an attempt can start from, best first: the task's own checkpoints, then a retry's start.
+    var checkpoints: [Checkpoint] {
+        guard let settings = spec.checkpoint else { return [] }
+        return knownCheckpoints.checkpoints + (settings.start.map { [$0] } ?? [])
+    }
+
+    /// The spec with the checkpoint that the next attempt would start from.
+    var resumingSpec: TaskSpec {
+        guard let newest = checkpoints.first else { return spec }
+        var spec = spec
+        spec.checkpoint?.start = newest
+        return spec
+    }
+
+    /// What the folder of an earlier daemon's attempt was last known to hold.
+    func lastCheckpoint(of row: AttemptRow) -> Checkpoint? {
+        checkpoints.first { $0.token == row.token || $0.time == row.reason.start?.time }
     }
 }

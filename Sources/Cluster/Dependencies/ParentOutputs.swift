@@ -33,8 +33,16 @@ struct ParentOutputs {
                 chunks += try files(of: parent.id, array, table, for: &imported).chunks
                 imported.parts = ChunkFiles.parts(of: chunks)
                 imported.omittedMemberCount = parent.spec.omittedMemberCount
-            } else if let tree = try take(outcome.reason.outputs, parent.id) {
-                imported.parts = [OutputPart(tree: tree)]
+            } else {
+                // The outputs of a complete task have the folder as the program left it.
+                if outcome.kind != .complete {
+                    imported.checkpoint = take(checkpointOf: parent, for: path)
+                }
+                if imported.checkpoint.map({ path.isAtOrBelow($0.folder) }) != true,
+                    let tree = try take(outcome.reason.outputs, parent.id)
+                {
+                    imported.parts = [OutputPart(tree: tree)]
+                }
             }
             imports.append(imported)
         }
@@ -93,6 +101,18 @@ struct ParentOutputs {
         return (chunks, completeCount)
     }
 
+    /// Counts a parent's newest checkpoint, and returns it if the path has any of it.
+    private mutating func take(checkpointOf parent: TaskRecord, for path: String)
+        -> ImportedCheckpoint?
+    {
+        guard let folder = parent.spec.checkpoint?.folder,
+            let tree = parent.checkpoints.first?.tree,
+            path.isAtOrBelow(folder) || folder.isAtOrBelow(path)
+        else { return nil }
+        unpackTime += tree.unpackTime
+        return ImportedCheckpoint(folder: folder, tree: tree.digest)
+    }
+
     /// Counts the tree that a task or one of its chunks has left, and returns it.
     private mutating func take(_ outputs: AttemptOutputs, _ task: TaskID) throws(Failure)
         -> BlobDigest?
@@ -104,6 +124,13 @@ struct ParentOutputs {
         }
         unpackTime += outputs.files?.unpackTime ?? .zero
         return outputs.files?.digest
+    }
+}
+
+extension String {
+    /// Whether this relative path is another one, or lies below it.
+    fileprivate func isAtOrBelow(_ other: String) -> Bool {
+        split(separator: "/").starts(with: other.split(separator: "/"))
     }
 }
 

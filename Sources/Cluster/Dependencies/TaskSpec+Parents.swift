@@ -68,8 +68,8 @@ extension Dependency {
         else {
             throw Refusal(
                 .invalid,
-                "\(refused) unless it succeeds; use the condition success for it, or a single task with --checkpoint as the parent"
-            )
+                "\(refused) unless it succeeds; use the condition success for it, or a single task "
+                    + "with --checkpoint as the parent")
         }
         guard record.spec.files != nil else {
             throw Refusal(

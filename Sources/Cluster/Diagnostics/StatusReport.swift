@@ -59,8 +59,10 @@ enum StatusReport {
             status.reason = attempt.reason.message
         }
         if status.state.isTerminal { status.outputs = reason.outputs }
+        // The record may know of a newer one than the attempt that ended the task.
+        status.outputs.checkpoint = nil
         status.checkpoint = record.checkpoints.first
-        status.checkpointWarning = record.checkpointRegister.warning
+        status.checkpointWarning = record.knownCheckpoints.warning
         status.usage = attempt?.usage
         status.attempts = record.attempts.map { self.attempt($0, of: record, membership) }
         return status

@@ -25,6 +25,7 @@ enum Adoption {
             return
         }
         var allocation = Allocation(adopting: container, row, record.spec, context)
+        allocation.claim.spec.checkpoint?.start = record.lastCheckpoint(of: row)
         // It may hold more devices than it asked for, if its record was unreadable.
         allocation.claim.spec.resources.counts =
             mutation.isOn(.forgetsInheritedCounts)
@@ -56,6 +57,7 @@ enum Adoption {
             allocation.started = context.wallTime + (.zero - runTime)
             actions = AttemptReport(allocation, context).row(.running)
         }
+        actions += allocation.checkpointing
         guard allocation.endCause == nil else { return .resume(allocation, actions) }
         if let timeout = allocation.spec.timeout {
             let due = context.now + timeout - min(runTime, timeout)

@@ -55,6 +55,10 @@ struct Allocation: Sendable {
     var usage: ResourceUsage?
     /// How long unpacking its parents' outputs may take.
     var importTime = Duration.zero
+    /// Its choice among the task's checkpoints, once the members have been asked.
+    var resumption: Resumption?
+    /// Where it began, once its container exists, if the task has checkpoints.
+    var start: CheckpointStart?
 
     /// How many signals are queued for a program; more are dropped.
     static let signalsMax = 8
@@ -73,10 +77,19 @@ struct Allocation: Sendable {
             || (endCause == .drained || endCause == .displaced) && runsAgain(after: .loss)
     }
 
+    /// Starts the periodic checkpoints, if the task has any.
+    var checkpointing: [Action] { spec.checkpoint == nil ? [] : [.checkpoints(.begin(id, spec))] }
+
     /// Adds its parents' outputs to the task's inputs.
     mutating func take(_ outputs: ParentOutputs) {
         claim.spec.files?.imports = outputs.imports
         importTime = outputs.unpackTime
+    }
+
+    /// Has the container created with the chosen checkpoint.
+    mutating func take(_ chosen: Resumption) {
+        resumption = chosen
+        claim.spec.checkpoint?.start = chosen.checkpoint
     }
 
     /// Whether the task runs again if this attempt ends in this way.
@@ -115,6 +128,7 @@ extension Allocation {
             claimed: row.claimed ?? context.wallTime, pressureReports: context.pressureReports,
             phase: .running)
         started = row.started
+        start = row.reason.start
         usage = container.usage
         ended = container.ended
         if !row.phase.isTerminal { note = row.reason.text }

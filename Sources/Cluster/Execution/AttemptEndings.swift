@@ -1,13 +1,14 @@
+import Lock
 import Model
 
 /// Takes each attempt from its program's exit to its close or release.
 ///
-/// The order is: store the outputs, write the terminal row, copy the outputs to a second node, tell the
-/// lock. Both waits are bounded, and a lost lease ends neither: the program's result stands.
+/// The order is: take the final checkpoint, store the outputs, write the terminal row, copy all that to
+/// a second node, tell the lock. The waits are bounded, and a lost lease ends none: the result stands.
 struct AttemptEndings: Sendable {
     private enum Step: Sendable {
-        /// The store is reading the container.
-        case storing(Allocation, ExitStatus)
+        /// The store is reading the container; with the attempt's last checkpoint, once that is known.
+        case storing(Allocation, ExitStatus, Checkpoint?)
         /// The row is written, and the lock is told once these trees are copied.
         case copying(Set<BlobDigest>, settlement: Action)
     }
@@ -18,12 +19,14 @@ struct AttemptEndings: Sendable {
     static let lastAttemptWait: Duration = .seconds(1)
 
     private let timing: BlobTiming
+    private let mutation: NodeMutation?
     private var steps: [ContainerID: Step] = [:]
     /// The attempts among those whose claim no session of this node holds.
     private var unclaimed: Set<ContainerID> = []
 
-    init(timing: BlobTiming) {
+    init(timing: BlobTiming, mutation: NodeMutation?) {
         self.timing = timing
+        self.mutation = mutation
     }
 
     /// Whether the store may still read the container.
@@ -50,15 +53,21 @@ struct AttemptEndings: Sendable {
         else { return report(allocation, exit, reason: failure ?? "", reported, context) }
         var allocation = allocation
         allocation.ended = min(allocation.ended ?? context.wallTime, context.wallTime)
-        steps[id] = .storing(allocation, exit)
-        // A task that is handed back starts over elsewhere, and must not wait for its files.
-        let files = allocation.isHandedBack ? nil : spec.files
-        let wait = files == nil ? timing.logStoreWait : timing.storeWait
-        let needsMark = files != nil || !context.isLeaseHeld
-        return (needsMark ? markExit(of: id, table) : []) + [
-            .timer(.supervisor(.storeOverdue(id)), due: context.now + wait),
-            .store(.storeOutputs(id, files)),
-        ]
+        steps[id] = .storing(allocation, exit, nil)
+        if spec.checkpoint != nil, !mutation.isOn(.skipsFinalCheckpoint) {
+            return markExit(of: id, table) + [.checkpoints(.finish(id, spec, exit))]
+        }
+        let needsMark = allocation.filesToKeep != nil || !context.isLeaseHeld
+        return (needsMark ? markExit(of: id, table) : []) + storeOutputs(of: allocation, context)
+    }
+
+    /// The final checkpoint is recorded, or could not be taken.
+    mutating func checkpointTaken(
+        _ id: ContainerID, _ last: Checkpoint?, _ context: ExecutionContext
+    ) -> [Action] {
+        guard case .storing(let allocation, let exit, _) = steps[id] else { return [] }
+        steps[id] = .storing(allocation, exit, last)
+        return storeOutputs(of: allocation, context)
     }
 
     /// Goes on with an attempt whose row an earlier daemon wrote, and whose container is gone.
@@ -76,7 +85,9 @@ struct AttemptEndings: Sendable {
     mutating func stored(
         _ id: ContainerID, _ outputs: AttemptOutputs, _ context: ExecutionContext
     ) -> [Action] {
-        guard case .storing(var allocation, let exit) = steps[id] else { return [] }
+        guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
+        var outputs = outputs
+        outputs.checkpoint = checkpoint
         // The note has shown the notice so far, and a reason has no room for it twice.
         if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
             allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))
@@ -86,10 +97,10 @@ struct AttemptEndings: Sendable {
 
     /// The store has not answered in time: the exit stands without outputs.
     mutating func storeOverdue(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
-        guard case .storing(let allocation, _) = steps[id] else { return [] }
+        guard case .storing(let allocation, _, _) = steps[id] else { return [] }
         var outputs = AttemptOutputs()
         outputs.isLogUnstored = allocation.spec.chunk != nil
-        if allocation.spec.files != nil, !allocation.isHandedBack {
+        if allocation.filesToKeep != nil {
             outputs.failure = AttemptReason.storeTimedOut(after: timing.storeWait)
         }
         let text = "task \(id.task): storing its outputs has timed out; check the disk"
@@ -122,9 +133,18 @@ struct AttemptEndings: Sendable {
 
     // MARK: Steps
 
+    private func storeOutputs(of allocation: Allocation, _ context: ExecutionContext) -> [Action] {
+        let files = allocation.filesToKeep
+        let wait = files == nil ? timing.logStoreWait : timing.storeWait
+        return [
+            .timer(.supervisor(.storeOverdue(allocation.id)), due: context.now + wait),
+            .store(.storeOutputs(allocation.id, files)),
+        ]
+    }
+
     /// Tells the other nodes that the program has exited, so that none of them runs it again.
     private func markExit(of id: ContainerID, _ table: TaskTable) -> [Action] {
-        guard case .storing(_, let exit) = steps[id], let row = table.attempt(id)?.marking(exit)
+        guard case .storing(_, let exit, _) = steps[id], let row = table.attempt(id)?.marking(exit)
         else { return [] }
         return [.table(.writeAttempt(id.task, row))]
     }
@@ -148,6 +168,8 @@ struct AttemptEndings: Sendable {
             case .forfeited, .handedBack, .drained, .withdrawn, .canceled, .timedOut:
                 .container(id, .remove)
             }
+        var outputs = outputs
+        if mutation.isOn(.releasesBeforeCheckpointCopy) { outputs.checkpoint = nil }
         guard !outputs.trees.isEmpty, allocation.endCause != .forfeited else {
             return ending.row + settle(id, ending.settlement) + [removal]
         }
@@ -163,6 +185,7 @@ struct AttemptEndings: Sendable {
         let id = allocation.id
         steps[id] = .copying(Set(trees.map(\.digest)), settlement: settlement)
         let copies: [Action] = trees.map { .trees(.copy($0.digest, for: .outputs(id), copies: 2)) }
+        if case .lock(.release) = settlement { return copies }
         guard !allocation.runsAgain(after: .loss) else { return copies }
         let due = now + AttemptEndings.lastAttemptWait
         return [.timer(.supervisor(.copyOverdue(id)), due: due)] + copies
@@ -173,6 +196,11 @@ struct AttemptEndings: Sendable {
         // Without the claim, the next holder of the task closes it by its row.
         return [unclaimed.remove(id) == nil ? settlement : .supervisor(.forfeit(id))]
     }
+}
+
+extension Allocation {
+    /// A task that is handed back goes on elsewhere, and must not wait for its files.
+    fileprivate var filesToKeep: TaskFiles? { isHandedBack ? nil : spec.files }
 }
 
 extension AttemptRow {

@@ -156,7 +156,8 @@ struct AttemptReport {
         if !hasRun, row.count.used > 0 { row.count.used -= 1 }
         row.exit = exit
         row.reason = OutcomeReason(
-            AttemptReason.joining(reason, note: allocation.note, exit: exit), outputs: outputs)
+            AttemptReason.joining(reason, note: allocation.note, exit: exit), outputs: outputs,
+            start: hasRun ? allocation.start : nil)
         row.claimed = allocation.claimed
         row.started = allocation.started
         if phase.isTerminal {

@@ -5,6 +5,8 @@ extension ContainerSupervisor {
     enum Command {
         /// Run a task that the lock has granted.
         case run(Claim)
+        /// Choose the claim's checkpoint: the table has those that the members told of.
+        indirect case resume(ContainerID, CheckpointInquiries.Hearing)
         /// End a container, if this node runs it.
         case end(ContainerID, because: EndCause)
         /// Give up a claim that no session of this node holds any more.
@@ -15,6 +17,8 @@ extension ContainerSupervisor {
         case startIfReady(TaskID)
         /// Remove an exited container once its exit is on disk.
         case removeOnceStored(ContainerID)
+        /// Go on with an exited program's outputs: this is its last checkpoint.
+        indirect case checkpointTaken(ContainerID, Checkpoint?)
         /// Report an exited program's end: the store has what it could keep of its outputs.
         indirect case outputsStored(ContainerID, AttemptOutputs)
         /// Stop waiting for the copy of one of an attempt's trees.

@@ -31,7 +31,7 @@ struct ContainerSupervisor: Sendable {
         mutation = configuration.mutation
         devices = DevicePool(configuration.devices, inheriting: containers, mutation: mutation)
         inputsWait = timing.inputsWait
-        endings = AttemptEndings(timing: timing)
+        endings = AttemptEndings(timing: timing, mutation: mutation)
     }
 
     // MARK: Events
@@ -42,11 +42,13 @@ struct ContainerSupervisor: Sendable {
     ) -> [Action] {
         switch command {
         case .run(let claim): run(claim, context, table)
+        case .resume(let id, let hearing): resume(id, hearing, context, table)
         case .end(let id, let cause): end(id, because: cause, context, table)
         case .forfeit(let id): endings.forfeit(id, table) ?? forfeit(id, context, table)
         case .signal(let id, let signal): send(signal, to: id)
         case .startIfReady(let task): startIfReady(task, context, table)
         case .removeOnceStored(let id): reaper.add(id, table)
+        case .checkpointTaken(let id, let last): endings.checkpointTaken(id, last, context)
         case .outputsStored(let id, let outputs): endings.stored(id, outputs, context)
         case .outputCopied(let id, let tree): endings.copied(tree, of: id)
         case .settle(let id): settle(id)
@@ -63,7 +65,7 @@ struct ContainerSupervisor: Sendable {
         switch event {
         case .created:
             allocations[id]?.isCreated = true
-            return [.scheduler(.containerCreated)] + startIfReady(id.task, context, table)
+            return [.scheduler(.containerCreated)] + created(id, context, table)
         case .started: return started(allocation, context, table)
         case .noted(let text):
             allocations[id]?.note = AttemptReason.joining(allocation.note, note: text, exit: nil)
@@ -122,9 +124,12 @@ struct ContainerSupervisor: Sendable {
     ) -> [Action] {
         waits.failed(.tree(tree)).flatMap { id -> [Action] in
             guard let allocation = live(id) else { return [] }
-            let released = markEnded(allocation)
             let cause = MissingInputs.cause(cause, of: tree, in: allocation.spec)
             let waited = MissingInputs.timeWaited(before: id.token, of: table.record(id.task))
+            if waited >= inputsWait, tree == allocation.resumption?.checkpoint?.tree.digest {
+                return fallBack(id, cause: cause, context)
+            }
+            let released = markEnded(allocation)
             guard waited >= inputsWait else {
                 let reason = MissingInputs.text(cause)
                 return [released]
@@ -162,6 +167,11 @@ struct ContainerSupervisor: Sendable {
 
     /// Whether the node holds this claim, and its program has not ended.
     func isLive(_ id: ContainerID) -> Bool { live(id) != nil }
+
+    /// Whether the program has not ended, and its claim is not forfeited.
+    func runsUnderClaim(_ id: ContainerID) -> Bool {
+        live(id).map { $0.endCause != .forfeited } ?? false
+    }
 
     /// The claims whose allocation meets a condition, in order.
     func claims(where isIncluded: (Allocation) -> Bool = { _ in true }) -> [ContainerID] {
@@ -218,8 +228,42 @@ struct ContainerSupervisor: Sendable {
         }
         let waited = StageTimes.queued(allocation, table)
         let actions = [add(allocation)] + waited + AttemptReport(allocation, context).row(.claimed)
-        let requests = waits.add(claim.id, for: allocation.spec, context.storedTrees)
-        return actions + (requests.isEmpty ? create(claim.id, at: context.now) : requests)
+        guard claim.spec.checkpoint != nil else { return actions + prepare(claim.id, context) }
+        waits.hold(claim.id)
+        return actions + [
+            claim.isFirstRun
+                ? .supervisor(.resume(claim.id, .init())) : .checkpoints(.inquire(claim.id))
+        ]
+    }
+
+    private mutating func resume(
+        _ id: ContainerID, _ hearing: CheckpointInquiries.Hearing, _ context: ExecutionContext,
+        _ table: TaskTable
+    ) -> [Action] {
+        guard let claim = live(id)?.claim, waits.remove(id) else { return [] }
+        if let record = table.record(id.task) {
+            allocations[id]?.take(Resumption(for: claim, record, hearing))
+        }
+        return prepare(id, context)
+    }
+
+    /// Goes on with an older checkpoint, or none: the chosen one can't be fetched.
+    private mutating func fallBack(_ id: ContainerID, cause: String, _ context: ExecutionContext)
+        -> [Action]
+    {
+        guard var resumption = allocations[id]?.resumption else { return [] }
+        resumption.fallBack()
+        allocations[id]?.take(resumption)
+        let next = resumption.checkpoint.map { "trying that of \($0.time)" } ?? "starting over"
+        return [.notice(.warning, "task \(id.task): could not fetch \(cause); \(next)")]
+            + prepare(id, context)
+    }
+
+    /// Asks for what a container lacks, or else creates it.
+    private mutating func prepare(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
+        guard let spec = allocations[id]?.spec else { return [] }
+        let requests = waits.add(id, for: spec, context.storedTrees)
+        return requests.isEmpty ? create(id, at: context.now) : requests
     }
 
     /// Stores an allocation; its resources stay reserved until its program has ended.
@@ -235,6 +279,20 @@ struct ContainerSupervisor: Sendable {
             .timer(.supervisor(.creationOverdue(id)), due: now + allocation.creationTimeMax),
             .container(id, .create(allocation.spec, devices: devices.devices(of: id))),
         ]
+    }
+
+    /// The row says where the attempt begins before its program starts: the daemon may not outlive that.
+    private mutating func created(
+        _ id: ContainerID, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        guard var allocation = allocations[id], let resumption = allocation.resumption else {
+            return startIfReady(id.task, context, table)
+        }
+        allocation.start = resumption.start
+        if mutation.isOn(.hidesCheckpointCaveat) { allocation.start?.caveat = nil }
+        allocations[id] = allocation
+        return AttemptReport(allocation, context).row(.starting)
+            + [.supervisor(.startIfReady(id.task))]
     }
 
     /// Starts a created container once the disk has stored, or refused, its attempt.
@@ -273,7 +331,7 @@ struct ContainerSupervisor: Sendable {
         allocations[id] = allocation
         var actions: [Action] = starting.signals.map { .container(id, .signal($0)) }
         actions += AttemptReport(allocation, context).row(.running)
-        actions += StageTimes.started(allocation, context)
+        actions += StageTimes.started(allocation, context) + allocation.checkpointing
         if let timeout = allocation.spec.timeout {
             actions.append(.timer(.supervisor(.timedOut(id)), due: context.now + timeout))
         }

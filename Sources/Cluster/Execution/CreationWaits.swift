@@ -30,6 +30,9 @@ struct CreationWaits: Sendable {
         return requests + ask(id, wait, stored)
     }
 
+    /// Starts the wait of a container that does not know yet what it needs; `remove` ends it.
+    mutating func hold(_ id: ContainerID) { waits[id] = Wait(trees: [], unasked: []) }
+
     /// Ends one container's wait; returns whether it was waiting.
     @discardableResult
     mutating func remove(_ id: ContainerID) -> Bool {

@@ -49,6 +49,7 @@ enum Action {
     case wakeScheduler
     case gate(StartGate.Command)
     case supervisor(ContainerSupervisor.Command)
+    indirect case checkpoints(CheckpointCommand)
     /// Serve a request again that has waited for the clock.
     indirect case serve(RequestID, ScheduleRequest)
     /// Look at a task again, after anything about it has changed.

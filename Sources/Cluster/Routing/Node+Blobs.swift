@@ -13,7 +13,11 @@ extension Node {
             supervisor(.outputsStored(container, outputs), at: now, emit: emit)
         case .snapshotTaken(let id, let result):
             perform(snapshots.finish(id, result), at: now, emit: emit)
-        case .inventory, .stored, .lost, .progress, .fetched, .usage, .checkpointStored:
+        case .checkpointStored(let id, let occasion, let result):
+            let actions = checkpoints.stored(
+                id, occasion, result, checkpointContext(of: id, at: now))
+            perform(actions, at: now, emit: emit)
+        case .inventory, .stored, .lost, .progress, .fetched, .usage:
             perform(trees.handle(event, at: now), at: now, emit: emit)
         }
     }
@@ -29,6 +33,11 @@ extension Node {
             return snapshots.received(message, from: peer, table, &queryCounter, at: now)
         case .forgotten(let node, let incarnation):
             return features.learnForgotten(node, incarnation: incarnation)
+        case .checkpointQuery(let number, let task):
+            let register = table.record(task)?.knownCheckpoints ?? CheckpointRegister()
+            return [.send(blobs: .checkpointAnswer(number, register), to: peer)]
+        case .checkpointAnswer(let number, let register):
+            return inquiries.answered(number, by: peer, register)
         }
     }
 

@@ -90,7 +90,9 @@ extension Node {
         }
         if scheduler.review(record, isSkipped: verdict.isSkip, membership, at: now, using: &random)
         {
-            perform(yieldToData(of: record.spec, [task], since: now, at: now), at: now, emit: emit)
+            perform(
+                yieldToData(of: record.resumingSpec, [task], since: now, at: now), at: now,
+                emit: emit)
         }
     }
 

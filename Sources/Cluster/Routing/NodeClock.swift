@@ -30,6 +30,9 @@ enum NodeTimer: Sendable {
     case trees(TreeService.Timer)
     /// For `Snapshots`: a query is to be repeated, or has taken too long.
     case snapshot(SnapshotID)
+    case checkpoints(CheckpointTaker.Timer)
+    /// For `CheckpointInquiries`: a query is to be repeated, or has taken too long.
+    case checkpointInquiry(UInt64)
     case lifecycle(Lifecycle.Timer)
     case admin(ClusterAdmin.Timer)
 }

@@ -25,7 +25,8 @@ enum ReleasedClaims {
                 var row = record.latestAttempt, record.spec.runsAgain(after: .loss, row.count),
                 lock.hasReleased(ContainerID(task: task, token: row.token))
             else { continue }
-            (row.phase, row.exit, row.reason) = (.lost, nil, OutcomeReason(AttemptReason.nodeLost))
+            (row.phase, row.exit) = (.lost, nil)
+            row.reason = OutcomeReason(AttemptReason.nodeLost, start: row.reason.start)
             actions.append(.table(.writeAttempt(task, row)))
         }
         return actions

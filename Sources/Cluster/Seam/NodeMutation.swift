@@ -24,6 +24,18 @@ package enum NodeMutation: String, MutationSwitch {
     case ignoresSystemFiles
     /// Asks for a task as soon without its data as with it.
     case ignoresMissingData
+    /// Starts from the checkpoint in its own table without asking the members.
+    case skipsCheckpointInquiry
+    /// Records a periodic checkpoint that no other node has.
+    case recordsUncopiedCheckpoints
+    /// Takes no checkpoint when an attempt ends.
+    case skipsFinalCheckpoint
+    /// Releases a task without waiting for the copy of its final checkpoint.
+    case releasesBeforeCheckpointCopy
+    /// Takes the folder of a killed program for a whole checkpoint.
+    case trustsKilledPrograms
+    /// Starts from an older checkpoint without saying so.
+    case hidesCheckpointCaveat
     /// Lets a chunk start for every closed one, also a stopped or a later one.
     case countsStoppedChunks
     /// Closes a canceled array without closing its chunks.

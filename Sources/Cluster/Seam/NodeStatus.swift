@@ -112,7 +112,7 @@ package struct AttemptStatus: Hashable, Sendable {
     package var ended: WallTime?
     /// Why it ended so, when there is more to say.
     package var reason: String
-    /// The checkpoint that it began with; `nil` before its start, and for a task without checkpoints.
+    /// The checkpoint that it began with; `nil` until its container exists, or without checkpoints.
     package var start: CheckpointStart?
 }
 

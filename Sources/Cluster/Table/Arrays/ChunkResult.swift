@@ -34,6 +34,11 @@ package struct ChunkResult: Hashable, Sendable {
     init?(of chunk: TaskRecord) {
         guard let close = chunk.close else { return nil }
         self.init(chunk.outcomeWithOutputs ?? close.outcome)
+        if let newest = chunk.checkpoints.first {
+            var rest = remark.outputs
+            rest.checkpoint = newest
+            remark = OutcomeReason(remark.text, outputs: rest)
+        }
         token = close.token
         if let attempt = chunk.latestAttempt {
             (token, node, count) = (attempt.token, attempt.node, attempt.count)
@@ -63,6 +68,8 @@ package struct ChunkResult: Hashable, Sendable {
         guard self != other else { return false }
         guard rank == other.rank else { return rank > other.rank }
         guard node == other.node else { return node ?? .none > other.node ?? .none }
+        let (own, theirs) = (remark.outputs.checkpoint, other.remark.outputs.checkpoint)
+        if own != theirs { return own.map { own in theirs.map { $0 < own } ?? true } ?? false }
         return other.bytes.lexicographicallyPrecedes(bytes)
     }
 

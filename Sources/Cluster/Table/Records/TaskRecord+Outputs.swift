@@ -11,6 +11,7 @@ extension TaskRecord {
             let row = attempts.last(where: { $0.started != nil })
         else { return outcome }
         var outputs = row.outputs
+        outputs.checkpoint = nil
         // A chunk's result gives its log as that of the newest attempt.
         if row.token != latestAttempt?.token { outputs.log = nil }
         guard !outputs.isEmpty else { return outcome }
