@@ -15,8 +15,9 @@ struct NodesDrainCommand: AsyncParsableCommand {
             resume'. It still votes, and accepts submissions.
 
             At the deadline, running tasks get their stop signal and grace period, and start over \
-            on other nodes. That is not a failure for '--restart on-failure', but it is an attempt \
-            for '--max-attempts'. Tasks that may not run again ('--restart never', attached input, \
+            on other nodes, or resume there if they have '--checkpoint'. That is not a failure for \
+            '--restart on-failure', but it is an attempt for '--max-attempts'. \
+            Tasks that may not run again ('--restart never', attached input, \
             or the last of '--max-attempts') keep running, unless you pass --force.
 
             Interrupting the command does not undo the drain. Repeat it to wait again, or to set \
