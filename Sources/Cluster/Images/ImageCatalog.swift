@@ -33,9 +33,8 @@ package struct ImageEntry: Hashable, Sendable {
 
 /// The names of images, on every node: a grow-only map of last-writer-wins registers.
 ///
-/// Removed names keep their entry, so that no late copy brings them back. Source: Shapiro et al.,
-/// "A comprehensive study of CRDTs" (2011), §3.2.1.
-package struct ImageCatalog: Hashable, Sendable {
+/// Removed names keep their entry, so that no late copy brings them back.
+package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     /// One name and what it stands for.
     struct Row: Hashable, Sendable {
         var name: ImageName
@@ -122,16 +121,16 @@ package struct ImageCatalog: Hashable, Sendable {
         return true
     }
 
-    private mutating func toggleInFingerprints(_ row: Row) {
-        let bytes = row.encoded
-        fingerprint ^= ImageCatalog.hash(bytes)
-        fingerprintWithOwners ^= ImageCatalog.hash(bytes + (row.entry.owner ?? "").utf8)
+    static func key(of row: Row) -> ImageName { row.name }
+
+    func writes(of name: ImageName) -> [DurableWrite] {
+        entries[name].map { Row(name: name, entry: $0).writes } ?? []
     }
 
-    /// FNV-1a over the canonical bytes, then SplitMix64's finaliser.
-    private static func hash(_ bytes: [UInt8]) -> UInt64 {
-        var generator = SeededGenerator(seed: bytes.fnv1a())
-        return generator.next()
+    private mutating func toggleInFingerprints(_ row: Row) {
+        let bytes = row.encoded
+        fingerprint ^= RegisterGossip.hash(bytes)
+        fingerprintWithOwners ^= RegisterGossip.hash(bytes + (row.entry.owner ?? "").utf8)
     }
 }
 

@@ -27,9 +27,6 @@ enum ImageMessage {
         case ownedRows = 7
     }
 
-    /// How many rows travel in one message.
-    static let rowsMax = 256
-
     var encoded: [UInt8] {
         var writer = ByteWriter()
         switch self {
@@ -77,13 +74,13 @@ enum ImageMessage {
         case .offer: self = .offer(fingerprint: try reader.fixed64())
         case .rows:
             let wantsYours = try reader.bool()
-            let rows = try reader.list(max: ImageMessage.rowsMax) { (reader) throws(CodecError) in
+            let rows = try reader.list(max: RegisterGossip.rowsMax) { (reader) throws(CodecError) in
                 try ImageCatalog.Row(from: &reader)
             }
             self = .rows(rows, wantsYours: wantsYours)
         case .ownedRows:
             let wantsYours = try reader.bool()
-            let rows = try reader.list(max: ImageMessage.rowsMax) { (reader) throws(CodecError) in
+            let rows = try reader.list(max: RegisterGossip.rowsMax) { (reader) throws(CodecError) in
                 var row = try ImageCatalog.Row(from: &reader)
                 let owner = try reader.string(max: TaskSpec.submitterSizeBytesMax)
                 row.entry.owner = owner.isEmpty ? nil : owner

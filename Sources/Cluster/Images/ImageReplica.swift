@@ -21,7 +21,7 @@ enum ImageEvent {
     /// The driver has finished reading an image from one peer.
     case fetched(ImageDigest, FetchResult)
     /// The write is on disk, or will never be.
-    case persisted(ImageTicket, isDone: Bool)
+    case persisted(RegisterTicket, isDone: Bool)
     /// The time that `nextDeadline` named has come.
     case deadlineReached
 }
@@ -31,7 +31,7 @@ enum ImageEffect {
     /// Say something to another member; may be lost.
     case send([UInt8], to: NodeID)
     /// Write to disk.
-    case persist([DurableWrite], ImageTicket)
+    case persist([DurableWrite], RegisterTicket)
     /// Do something with the image store.
     case store(ImageStoreCommand)
     /// Have the driver read the image from a peer; answered by `fetched`.
@@ -50,11 +50,6 @@ enum ImageEffect {
     case dropped(reason: String)
 }
 
-/// Names a write of the catalog.
-struct ImageTicket: Hashable, Sendable {
-    var value: UInt64
-}
-
 /// One node's view of the cluster's images: the catalog of names, and getting what is needed here
 /// from other nodes.
 ///
@@ -63,12 +58,11 @@ struct ImageTicket: Hashable, Sendable {
 struct ImageReplica: Sendable {
     let node: NodeID
     var random: SeededGenerator
-    var peers: [NodeID] = []
+    private var names: RegisterReplica<ImageCatalog>
     /// The peers that the driver can read from; the others send chunks in messages.
     var blobPeers: [NodeID] = []
     /// The peers that know about owners of names.
     var ownerPeers: Set<NodeID> = []
-    private(set) var catalog = ImageCatalog()
     /// Images that the store has said to be complete.
     var complete: Set<ImageDigest> = []
     var fetches = FetchQueue()
@@ -79,29 +73,17 @@ struct ImageReplica: Sendable {
     var failures: [ImageDigest: String] = [:]
     var lastRead: UInt64
     private var copyWaits = ImageCopyWaits()
-    private var lastTicket: UInt64 = 0
-    private var requests: [ImageTicket: RequestID] = [:]
-    /// Names whose entries a full disk has refused.
-    private var unsaved: [ImageTicket: Set<ImageName>] = [:]
-    private var dirty: Set<ImageName> = []
-    private var nextOffer: Instant?
     var nextUpkeep: Instant?
-    private var lastSent: [NodeID: Instant] = [:]
+
+    var catalog: ImageCatalog { names.map }
+    var peers: [NodeID] { names.peers }
 
     /// How many members keep an image besides those that need it.
     static let keepersCount = 2
-    /// How often the catalog's fingerprint is told to some peer.
-    static let offerInterval: Duration = .seconds(10)
     /// How often a keeper looks for what it lacks.
     static let upkeepInterval: Duration = .seconds(30)
     /// How soon it looks after something has changed.
     static let upkeepDelay: Duration = .seconds(1)
-    /// How many peers hear of a change from its maker at once.
-    static let pushMax = 32
-    /// How many peers hear of a change from each who learns of it.
-    static let rumourFanout = 3
-    /// How often one peer is sent the whole catalog.
-    static let wholeInterval: Duration = .seconds(5)
 
     /// Brings the images of a node to life.
     ///
@@ -110,10 +92,8 @@ struct ImageReplica: Sendable {
         self.node = node
         random = SeededGenerator(seed: seed)
         lastRead = random.next() >> 16
-        for row in restored[.images] {
-            guard let row = ImageCatalog.Row(stored: row) else { continue }
-            _ = catalog.join(row)
-        }
+        let rows = restored[.images].compactMap(ImageCatalog.Row.init(stored:))
+        names = RegisterReplica(node: node, ImageCatalog(), restored: rows)
         nextUpkeep = now + ImageReplica.upkeepDelay
     }
 
@@ -122,11 +102,8 @@ struct ImageReplica: Sendable {
         switch event {
         case .peers(let peers):
             guard peers != self.peers else { return }
-            let former = Set(self.peers)
-            self.peers = peers
-            greet(peers.filter { !former.contains($0) }, besides: former, emit: emit)
-            let present = Set(peers)
-            lastSent = lastSent.filter { present.contains($0.key) }
+            // A node that does not know a name pulls it from a registry, and would replace an import.
+            perform(names.peersChanged(peers), emit: emit)
             abandonSilentSources(at: now)
             expectUpkeep(at: now)
         case .received(let bytes, let peer):
@@ -166,9 +143,7 @@ struct ImageReplica: Sendable {
             deadlineReached(at: now, emit: emit)
         }
         startTransfers(emit: emit)
-        if nextOffer == nil, catalog.count > 0, !peers.isEmpty {
-            nextOffer = now + random.duration(upTo: ImageReplica.offerInterval)
-        }
+        names.planOffer(at: now, using: &random)
     }
 
     /// The size of a task's image, unless it is known to be here, or its name has come to mean another.
@@ -181,7 +156,7 @@ struct ImageReplica: Sendable {
 
     /// When `.deadlineReached` is next wanted.
     var nextDeadline: Instant? {
-        var next = nextOffer
+        var next = names.nextOffer
         next.bringForward(to: nextUpkeep)
         next.bringForward(to: copyWaits.nextDeadline)
         for transfer in transfers.values { next.bringForward(to: transfer.question?.deadline) }
@@ -189,19 +164,12 @@ struct ImageReplica: Sendable {
     }
 
     private mutating func deadlineReached(at now: Instant, emit: (ImageEffect) -> Void) {
-        if let due = nextOffer, due <= now {
-            nextOffer = nil
-            if let peer = peers.randomElement(using: &random) {
-                emit(
-                    .send(ImageMessage.offer(fingerprint: catalogHash(for: peer)).encoded, to: peer)
-                )
-            }
-        }
+        perform(names.offerIfDue(at: now, using: &random), emit: emit)
         abandonSilentSources(at: now)
         copyWaits.poll(peers, at: now, emit: emit)
         if let due = nextUpkeep, due <= now {
             nextUpkeep = catalog.count > 0 ? now + ImageReplica.upkeepInterval : nil
-            save([], request: nil, emit: emit)
+            perform(names.retryWrites(), emit: emit)
             keep(emit: emit)
         }
     }
@@ -220,9 +188,9 @@ struct ImageReplica: Sendable {
     ) {
         let (known, digest) = (catalog[name], entry.digest)
         // Every spelling that is in use changes: earlier versions look each one up by itself.
-        var names = catalog.liveSpellings(of: name)
-        if digest != nil, !names.contains(name) { names.append(name) }
-        guard !names.isEmpty else { return emit(.refused(request, .noImage(name))) }
+        var spellings = catalog.liveSpellings(of: name)
+        if digest != nil, !spellings.contains(name) { spellings.append(name) }
+        guard !spellings.isEmpty else { return emit(.refused(request, .noImage(name))) }
         guard digest == nil || known != nil || !catalog.isFull else {
             return emit(
                 .refused(
@@ -232,51 +200,24 @@ struct ImageReplica: Sendable {
                         "the cluster has reached its limit of \(ImageCatalog.namesMax) image "
                             + "names, removed ones included; reuse one of them")))
         }
-        let rows = names.map { name in
+        let rows = spellings.map { name in
             var entry = entry
             entry.stamp = min(
                 max(entry.stamp, (catalog[name]?.stamp ?? 0) + 1), ImageEntry.stampMax)
             return ImageCatalog.Row(name: name, entry: entry)
         }
-        for row in rows { _ = catalog.join(row) }
         if let digest {
             complete.insert(digest)
             failures[digest] = nil
         }
-        save(names, request: request, emit: emit)
-        for peer in somePeers(ImageReplica.pushMax) {
-            emit(send(rows, to: peer))
-        }
+        perform(names.write(rows, for: request, using: &random), emit: emit)
         expectUpkeep(at: now)
     }
 
-    private mutating func somePeers(_ count: Int) -> [NodeID] {
-        Array(peers.shuffled(using: &random).prefix(count))
-    }
-
-    private mutating func save(
-        _ names: [ImageName], request: RequestID?, emit: (ImageEffect) -> Void
-    ) {
-        let all = (names + dirty.sorted())
-        dirty = []
-        guard !all.isEmpty else { return }
-        lastTicket += 1
-        let ticket = ImageTicket(value: lastTicket)
-        requests[ticket] = request
-        unsaved[ticket] = Set(all)
-        let writes = all.flatMap { name in
-            catalog[name].map { ImageCatalog.Row(name: name, entry: $0).writes } ?? []
-        }
-        emit(.persist(writes, ticket))
-    }
-
     private mutating func persisted(
-        _ ticket: ImageTicket, isDone: Bool, emit: (ImageEffect) -> Void
+        _ ticket: RegisterTicket, isDone: Bool, emit: (ImageEffect) -> Void
     ) {
-        let names = unsaved.removeValue(forKey: ticket) ?? []
-        let request = requests.removeValue(forKey: ticket)
-        if !isDone { dirty.formUnion(names) }
-        guard let request else { return }
+        guard let request = names.persisted(ticket, isDone: isDone) else { return }
         emit(
             isDone
                 ? .named(request)
@@ -291,10 +232,11 @@ struct ImageReplica: Sendable {
         switch message {
         case .offer(let fingerprint):
             guard fingerprint != self.catalogHash(for: peer) else { return }
-            tellAll(to: peer, wantsYours: true, at: now, emit: emit)
+            perform(names.tellAll(to: peer, wantsYours: true, at: now), emit: emit)
         case .rows(let rows, let wantsYours), .ownedRows(let rows, let wantsYours):
             learn(rows, from: peer, at: now, emit: emit)
-            if wantsYours { tellAll(to: peer, wantsYours: false, at: now, emit: emit) }
+            guard wantsYours else { return }
+            perform(names.tellAll(to: peer, wantsYours: false, at: now), emit: emit)
         case .ask(let read, let part, let offset):
             serve(read, part, offset, to: peer, emit: emit)
         case .answer(let read, let chunk):
@@ -316,56 +258,30 @@ struct ImageReplica: Sendable {
         learn([row], from: peer, at: now, emit: emit)
         let isHere = complete.contains(digest)
         if !isHere { fetch(digest, isNeeded: true, emit: emit) }
-        let isSaved =
-            catalog[row.name] != nil && !dirty.contains(row.name)
-            && !unsaved.values.contains { $0.contains(row.name) }
+        let isSaved = catalog[row.name] != nil && names.isSaved(row.name)
         let answer = ImageMessage.copied(
             wait, isDone: isHere && isSaved,
             fetchedBytes: fetches[.image(digest)]?.receivedBytes ?? 0)
         emit(.send(answer.encoded, to: peer))
     }
 
-    /// Sends the catalog to members that have come into reach, without waiting for the next offer.
-    ///
-    /// A node that does not know a name pulls it from a registry, and would replace an import.
-    /// Only the few members with the lowest IDs send it.
-    private func greet(
-        _ arrivals: [NodeID], besides former: Set<NodeID>, emit: (ImageEffect) -> Void
+    private func perform(
+        _ outputs: [RegisterReplica<ImageCatalog>.Output], emit: (ImageEffect) -> Void
     ) {
-        guard catalog.count > 0, former.count(where: { $0 < node }) < ImageReplica.rumourFanout
-        else { return }
-        for peer in arrivals.prefix(ImageReplica.rumourFanout) {
-            sendCatalog(to: peer, wantsYours: false, emit: emit)
+        for output in outputs {
+            switch output {
+            case .offer(let peer):
+                let message = ImageMessage.offer(fingerprint: catalogHash(for: peer))
+                emit(.send(message.encoded, to: peer))
+            case .rows(let rows, let wantsYours, let peer):
+                let hasOwners = ownerPeers.contains(peer) && rows.contains { $0.entry.owner != nil }
+                let message: ImageMessage =
+                    hasOwners
+                    ? .ownedRows(rows, wantsYours: wantsYours) : .rows(rows, wantsYours: wantsYours)
+                emit(.send(message.encoded, to: peer))
+            case .persist(let writes, let ticket): emit(.persist(writes, ticket))
+            }
         }
-    }
-
-    /// The whole catalog in pages; the last one asks for the other's.
-    private mutating func tellAll(
-        to peer: NodeID, wantsYours: Bool, at now: Instant, emit: (ImageEffect) -> Void
-    ) {
-        if let last = lastSent[peer], now < last + ImageReplica.wholeInterval { return }
-        guard lastSent[peer] != nil || peers.contains(peer) else { return }
-        lastSent[peer] = now
-        sendCatalog(to: peer, wantsYours: wantsYours, emit: emit)
-    }
-
-    private func sendCatalog(to peer: NodeID, wantsYours: Bool, emit: (ImageEffect) -> Void) {
-        var rows = catalog.rows[...]
-        repeat {
-            let page = Array(rows.prefix(ImageMessage.rowsMax))
-            rows = rows.dropFirst(ImageMessage.rowsMax)
-            emit(send(page, to: peer, wantsYours: wantsYours && rows.isEmpty))
-        } while !rows.isEmpty
-    }
-
-    private func send(_ rows: [ImageCatalog.Row], to peer: NodeID, wantsYours: Bool = false)
-        -> ImageEffect
-    {
-        let hasOwners = ownerPeers.contains(peer) && rows.contains { $0.entry.owner != nil }
-        let message: ImageMessage =
-            hasOwners
-            ? .ownedRows(rows, wantsYours: wantsYours) : .rows(rows, wantsYours: wantsYours)
-        return .send(message.encoded, to: peer)
     }
 
     private func catalogHash(for peer: NodeID) -> UInt64 {
@@ -376,12 +292,9 @@ struct ImageReplica: Sendable {
         _ rows: [ImageCatalog.Row], from peer: NodeID, at now: Instant,
         emit: (ImageEffect) -> Void
     ) {
-        let news = rows.filter { catalog.join($0) }
-        guard !news.isEmpty else { return }
-        save(news.map(\.name), request: nil, emit: emit)
-        for next in somePeers(ImageReplica.rumourFanout) where next != peer {
-            emit(send(news, to: next))
-        }
+        let outputs = names.learn(rows, from: peer, using: &random)
+        guard !outputs.isEmpty else { return }
+        perform(outputs, emit: emit)
         expectUpkeep(at: now)
     }
 }

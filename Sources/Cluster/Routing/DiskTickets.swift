@@ -8,7 +8,7 @@ struct DiskTickets: Sendable {
     enum Owner: Sendable {
         case table(TableTicket)
         case lock(LockTicket)
-        case images(ImageTicket)
+        case images(RegisterTicket)
         /// The rows of a rotated key; the driver then stores the key itself.
         case key(PublicKey)
         /// The row of this node's drain.
