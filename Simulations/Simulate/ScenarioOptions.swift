@@ -81,6 +81,7 @@ struct ScenarioOptions: ParsableArguments {
         scenario.hasDashboards = seed % 4 == 3
         scenario.hasRetries = seed % 4 == 2
         scenario.drainChance = 0.3
+        scenario.limitChance = 0.2
         scenario.hasTimedWork = !untimed
         scenario.signatures = signatures
         scenario.mutation = mutation

@@ -33,7 +33,7 @@ struct ClientCommand: AsyncParsableCommand {
             WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
             DashboardCommand.self, TopCommand.self,
             ExecCommand.self, ScheduleCommand.self,
-            HealthCommand.self,
+            HealthCommand.self, LimitsCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,
         ])
 
@@ -99,11 +99,11 @@ extension ClientCommand {
         let count = first.hasPrefix("--node=") ? 1 : ["-N", "--node"].contains(first) ? 2 : 0
         guard count > 0, words.count > count else { return words }
         let rest = words.dropFirst(count)
-        // `nodes`, `image` and `schedule` have commands of their own, which the option must follow too.
+        // Some have commands of their own, which the option must follow too.
         let isNested =
             rest.first == "nodes"
             && ["list", "drain", "resume", "forget", "evict"].contains(rest.dropFirst().first)
-            || ["image", "schedule"].contains(rest.first)
+            || ["image", "limits", "schedule"].contains(rest.first)
                 && rest.dropFirst().first?.hasPrefix("-") == false
         let names = isNested ? 2 : 1
         return Array(rest.prefix(names)) + words.prefix(count) + rest.dropFirst(names)

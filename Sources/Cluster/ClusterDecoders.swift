@@ -13,6 +13,8 @@ package enum ClusterDecoders {
         ByteDecoder(DotPage.self),
         ByteDecoder(DrainMessage.self, .settled),
         ByteDecoder(ImageCatalog.Row.self),
+        ByteDecoder(LimitMessage.self),
+        ByteDecoder(LimitTable.Row.self),
         ByteDecoder(PauseRegister.self),
         ByteDecoder(PushReach.self),
         ByteDecoder(ResultPage.self),

@@ -44,6 +44,8 @@ package struct Node: Sendable {
     var trees: TreeService
     var snapshots: Snapshots
     var features: FeatureGate
+    var limits: LimitReplica
+    var limitLedger: LimitLedger
     var lifecycle: Lifecycle
     var admin: ClusterAdmin
     var warnings: OperatorWarnings
@@ -108,8 +110,10 @@ package struct Node: Sendable {
         checkpoints = CheckpointTaker(timing: timing, mutation: configuration.mutation)
         inquiries = CheckpointInquiries(timing: timing)
         features = FeatureGate(level: configuration.features, restored: boot.image)
+        limits = LimitReplica(node: id, restored: boot.image, seed: boot.seed)
+        limitLedger = LimitLedger(node: id, configuration)
         self.random = random
-        membership.requiredFeatures = min(trees.index.requiredFeatures, configuration.features)
+        adoptLimits()
     }
 
     /// Takes in one event; hands every effect to `emit`, in the order in which to perform them.
@@ -137,6 +141,7 @@ package struct Node: Sendable {
         next.bringForward(to: replica.nextDeadline)
         next.bringForward(to: lock.nextDeadline)
         next.bringForward(to: images.nextDeadline)
+        next.bringForward(to: limits.nextDeadline)
         next.bringForward(to: clock.nextDeadline)
         next.bringForward(to: scheduler.stealer.nextPass)
         next.bringForward(to: arrays.nextDeadline)
@@ -204,6 +209,7 @@ package struct Node: Sendable {
         if isDue(replica.nextDeadline) { table(.deadlineReached, at: now, emit: emit) }
         if isDue(lock.nextDeadline) { lock(.deadlineReached, at: now, emit: emit) }
         if isDue(images.nextDeadline) { images(.deadlineReached, at: now, emit: emit) }
+        if isDue(limits.nextDeadline) { perform(limits.offer(at: now), at: now, emit: emit) }
         while let timer = clock.popExpired(at: now) {
             perform(expired(timer, at: now), at: now, emit: emit)
         }
@@ -219,6 +225,7 @@ package struct Node: Sendable {
             queries.history.record([], at: clock.wall.time(at: now))
         }
         perform(scheduler.systemFiles.recheck(), at: now, emit: emit)
+        perform(limits.retryWrites(at: now), at: now, emit: emit)
         announceTroubles(at: now, emit: emit)
         if sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
         let lost = ReleasedClaims.markLost(scheduler.holders, table, membership, lock)
@@ -241,6 +248,7 @@ package struct Node: Sendable {
         case .checkpoints(let timer):
             checkpoints.expired(timer, checkpointContext(of: timer.attempt, at: now))
         case .checkpointInquiry(let number): inquiries.poll(number, at: now)
+        case .limits(let task): limitLedger.expired(task, at: now)
         case .lifecycle(let timer): lifecycle.expired(timer, replica, lock, membership)
         case .admin(let timer): admin.expired(timer, membership, lock, at: now)
         }
@@ -255,6 +263,8 @@ package struct Node: Sendable {
         case .table(let ticket): table(.persisted(ticket), at: now, emit: emit)
         case .lock(let ticket): lock(.persisted(ticket), at: now, emit: emit)
         case .images(let ticket): images(.persisted(ticket, isDone: true), at: now, emit: emit)
+        case .limits(let ticket):
+            perform(limits.persisted(ticket, failure: nil), at: now, emit: emit)
         case .key(let key): emit(.keepKey(key))
         case .drain: perform(lifecycle.drain.store.written(failure: nil), at: now, emit: emit)
         case .client(let request, let reply): emit(.reply(request, reply))
@@ -273,6 +283,8 @@ package struct Node: Sendable {
             perform(supervisor.freeDiskSpace(), at: now, emit: emit)
         case .lock(let ticket): lock(.persistFailed(ticket), at: now, emit: emit)
         case .images(let ticket): images(.persisted(ticket, isDone: false), at: now, emit: emit)
+        case .limits(let ticket):
+            perform(limits.persisted(ticket, failure: reason), at: now, emit: emit)
         case .key(let key): perform(KeyRotation.saveFailed(key, at: now), at: now, emit: emit)
         case .drain: perform(lifecycle.drain.store.written(failure: reason), at: now, emit: emit)
         case .client(let request, _): emit(.reply(request, .refused(.writeFailed(reason))))
@@ -332,6 +344,7 @@ package struct Node: Sendable {
         let mayAsk =
             lifecycle.phase == .active && lease.allowsClaims && lock.mayAcquire
             && lock.holdsLease(at: now) && !gate.holds.pausesClaims
+        scheduler.limit(to: limitLedger.allowances)
         guard
             var round = scheduler.beginRound(
                 mayAsk: mayAsk, mayClaim: lifecycle.takesWork, supervisor, arrays, table,

@@ -10,6 +10,10 @@ package enum APIPaths {
     package static let events = "/v1/events"
     /// What each submitter's tasks have taken of the cluster.
     package static let usage = "/v1/usage"
+    /// The limits of submitters, and what counts against them.
+    package static let limits = "/v1/limits"
+    /// `POST`: sets or unsets some limits.
+    package static let limitChange = "/v1/limits/change"
     /// The dashboard's page.
     package static let dashboard = "/"
     /// Task counts, and the nodes with their measured use.

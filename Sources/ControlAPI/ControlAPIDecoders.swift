@@ -41,6 +41,9 @@ package enum ControlAPIDecoders {
         json(ImageLookup.self),
         json(ImageView.self),
         json(InputView.self),
+        json(LimitAmounts.self) { _ = $0[.cpus] },
+        json(LimitRequest.self) { _ = try? $0.change() },
+        json(LimitsView.self),
         json(LogFrame.self),
         json(MemberEndView.self),
         json(MemberView.self),
@@ -72,6 +75,7 @@ package enum ControlAPIDecoders {
             _ = try? request.ack.map { try Quantities.ack($0) }
             _ = try? request.spec.spec().encoded
         },
+        json(SubmitterLimitsView.self),
         json(SubmitterUsage.self),
         json(TaskView.self),
         json(TerminalView.self),

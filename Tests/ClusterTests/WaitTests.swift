@@ -103,6 +103,25 @@ import Testing
             $0.submit(1, spec)
             $0.run(for: .seconds(3))
         },
+        Row(
+            kind: .userLimit, reason: "alice over the limit of 0.2 cores",
+            remedy: "raise the limit",
+            secondsLeft: 70
+        ) { cluster in
+            cluster.limit([.cpus: .atMost(200)])
+            var spec = FileCluster.plain()
+            (spec.submitter, spec.grace, spec.resources.cpuMillis) = ("alice", .seconds(10), 100)
+            for (number, seconds) in [(2, 600), (3, 60)] as [(UInt64, Int)] {
+                spec.timeout = .seconds(seconds)
+                _ = try cluster.launch(spec, as: FileCluster.task(number))
+            }
+            cluster.submit(1, spec)
+        },
+        Row(kind: .userLimitTooLow, reason: "alone is over the limit of 8M", remedy: "ask for less")
+        {
+            $0.limit([.memory: .atMost(8 << 20)], of: nil)
+            $0.submit(1, FileCluster.plain())
+        },
         Row(kind: .fetch, reason: "node2 has the task, and is fetching", state: .claimed) {
             $0.put(FileCluster.tree(1), on: 0)
             $0[2].stallsFetches = true
@@ -185,7 +204,7 @@ extension FileCluster {
         }
     }
 
-    fileprivate func wait(of task: TaskID, at index: Int) throws -> WaitReason? {
+    func wait(of task: TaskID, at index: Int) throws -> WaitReason? {
         try node(index) { $0.waits(at: now).wait(of: task) }
     }
 }

@@ -143,10 +143,18 @@ import Testing
         var health = HealthView(
             healthy: true, canStartWork: true, summary: "s", tolerance: "t", node: "n")
         health.unconfirmed = 0
+        let amounts = LimitAmounts([.gpus: 1, .cpus: 1, .memory: 1, .tasks: 1])
+        var change = LimitRequest(submitter: "s")
+        (change.isDefault, change.limits, change.unlimited, change.unset) = (false, amounts, [], [])
+        var limits = LimitsView(defaults: amounts, submitters: [])
+        limits.warnings = []
         let samples: [String: any Encodable] = [
             "DrainRequest": DrainRequest(deadlineSeconds: 1, force: true, reason: "r"),
             "Drain": DrainView(state: "s", reason: "r", since: "t", deadline: "t"),
             "DrainStatus": drain,
+            "LimitAmounts": amounts, "LimitRequest": change, "Limits": limits,
+            "SubmitterLimits": SubmitterLimitsView(
+                submitter: "s", limits: amounts, own: [], used: amounts),
             "Health": health,
             "HealthFinding": HealthFindingView(
                 isFailure: true, code: "c", message: "m", remedy: "r", nodes: []),

@@ -30,7 +30,7 @@ import TreeFixtures
                 "GET /v1/tasks/{id}/why", "GET /v1/tasks/{id}/events", "GET /v1/images",
                 "GET /v1/images/lookup", "GET /v1/usage", "GET /v1/cron", "GET /v1/schedules",
                 "GET /v1/schedules/{id}", "GET /v1/schedules/{id}/runs",
-                "GET /v1/health", "GET /v1/nodes/{id}/drain",
+                "GET /v1/health", "GET /v1/nodes/{id}/drain", "GET /v1/limits",
             ]
         ),
         (
@@ -77,7 +77,7 @@ import TreeFixtures
                 "GET /v1/tokens", "POST /v1/tokens", "POST /v1/tokens/{id}/revoke",
                 "GET /v1/api-tokens", "POST /v1/api-tokens", "POST /v1/api-tokens/{id}/revoke",
                 "POST /v1/leave", "POST /v1/lock/recover", "POST /v1/key/rotate",
-                "POST /v1/nodes/{id}/drain", "POST /v1/nodes/{id}/resume",
+                "POST /v1/nodes/{id}/drain", "POST /v1/nodes/{id}/resume", "POST /v1/limits/change",
             ]
         ),
     ]

@@ -87,6 +87,10 @@ import Testing
         % | {"cascade":false} | {} {"cascade":null}
         POST /v1/nodes/{id}/drain %
         % | {} {"reason":null} | {"x":1} {"force":1}
+        POST /v1/limits/change {%,"unlimited":["tasks"]}
+        % | "submitter":"<256*a>" "default":true "submitter":"a","default":false | "submitter":"" "submitter":"<257*a>" "default":false "submitter":"a","default":true "submitter":"a","x":1
+        "submitter":"a","unset":% | ["gpus","cpus","memory"] null | ["disk"] "gpus"
+        "submitter":"a","limits":{%} | "gpus":0 "gpus":1000000000 "cpus":0 "cpus":0.001 "cpus":1000000 "memory":0 "memory":4194304 "gpus":null | "gpus":-1 "gpus":1000000001 "cpus":0.0009 "cpus":1000001 "memory":4194303 "disk":1
         POST /v1/tokens {"lifetime_seconds":%}
         % | 1 31536000 1,"uses":null 1,"uses":5000000000 | 0 31536001 1,"uses":0
         POST /v1/api-tokens {"role":%}

@@ -21,6 +21,8 @@ enum ClientStep {
     case forget(NodeID)
     /// Forces a new quorum; repeated until a node accepts.
     case recoverLock
+    /// Sets or unsets a submitter's limits.
+    case changeLimits
     /// Imports an image, unless that was done.
     case importImage(Int)
     /// Waits for the second copy of an image that a machine has named.
@@ -117,6 +119,7 @@ struct Clients {
         case recoverLock
         case leave
         case drain(isLocal: Bool)
+        case limits
         case files(FileRequest)
     }
 

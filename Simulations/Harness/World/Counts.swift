@@ -32,6 +32,8 @@ package struct Counts: Sendable {
     package var drains = 0
     /// Running tasks that a drain's deadline stopped.
     package var drainMoves = 0
+    /// Limits against which a request for claims was checked.
+    package var limitedClaims = 0
     /// Containers that were made.
     package var creates = 0
     /// Devices that containers were made with.

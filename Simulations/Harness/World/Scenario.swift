@@ -73,6 +73,8 @@ package struct Scenario: Sendable {
     package var softwareChance = 0.0
     /// How likely it is that an operator drains and resumes nodes during the faults, 0…1.
     package var drainChance = 0.0
+    /// How likely it is that an admin limits submitters during the faults, 0…1.
+    package var limitChance = 0.0
     /// A rule that is broken on purpose.
     package var mutation: Mutation?
     /// Which signatures packets carry.

@@ -19,6 +19,7 @@ extension World {
         case .submit(let spec, let task, _):
             noteSubmission(id, of: spec, as: task, at: machine)
             noteDependent(id, spec, as: task, at: machine)
+            noteLimit(on: id, spec, as: task, at: machine)
         case .schedule(.add(let spec, let task, _, _)):
             noteSubmission(id, of: spec, as: task, at: machine)
         case .cancelMatching(let filter, let submitter):
@@ -41,6 +42,7 @@ extension World {
         case .lookAtFiles(let number): lookAtFiles(of: number)
         case .recoverLock: recoverLock()
         case .maintain: maintain()
+        case .changeLimits: changeLimits()
         case .importImage(let number): importImage(number)
         case .copyImage(let number, let machine): copyImage(number, on: machines[machine])
         case .forget(let node):
@@ -119,6 +121,7 @@ extension World {
         }
         checkFeatureGate(request, reply, by: machine)
         checkParentsKnown(request, reply, by: machine)
+        checkLimit(on: request, reply, by: machine)
         // What somebody says of whom nobody hears is good for nothing: the client asks others, too.
         guard !machine.isShutOut else { return }
         switch (entry.purpose, reply) {
@@ -157,6 +160,8 @@ extension World {
         if refusal.code == .notFound, job.spec.rootfs != .host { return }
         if refusal.code == .notFound, lacksParent(of: job.spec, machine) { return }
         if refusal.code == .conflict, mayRefuse(job, by: machine, asked: asked) { return }
+        // An array may be larger than a limit of unfinished tasks.
+        if refusal.code == .conflict, job.spec.array != nil, limits.isOn { return }
         guard [.conflict, .invalid, .notFound].contains(refusal.code) else { return }
         checker.fail("task \(job.id) was refused by \(machine.name): \(refusal.message)", at: now)
     }

@@ -12,6 +12,7 @@ extension World {
             counts.claims += count
             noteClaimRequest(by: machine)
             checkMayClaim(machine)
+            checkLimits(ofClaimsBy: machine)
             if isStudy { log.asksForClaims(machine.index, at: now) }
         case .claimGranted(let task, let token):
             counts.grants += 1

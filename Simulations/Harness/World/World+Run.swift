@@ -119,6 +119,7 @@ extension World {
         planTimedWork()
         plan()
         planDrains()
+        planLimits()
         importImages()
         network.conditions = faults.conditions
         for machine in machines { machine.runtime.latency.slowShare = faults.slowStepShare }

@@ -30,6 +30,7 @@ extension World {
                 "duplicate \(impostor.name) remains: \(impostor.node == nil ? "down" : "running")"
         }
         if let reason = unsettledDrain(among: present) { return reason }
+        if let reason = unsettledLimits(among: present) { return reason }
         if let reason = unsettledSchedule(among: present) { return reason }
         for job in clients.jobs {
             if let reason = unsettled(job) { return reason }

@@ -73,6 +73,7 @@ package final class World {
     var arrays: ArrayWorkload
     var timed: TimeWorkload
     var drains: DrainWorkload
+    var limits: LimitWorkload
     var software: SoftwareWorkload
     /// The images that tasks may need.
     let library: ImageLibrary
@@ -131,6 +132,7 @@ package final class World {
         arrays = ArrayWorkload(seed: scenario.seed)
         timed = TimeWorkload(seed: scenario.seed)
         drains = DrainWorkload(seed: scenario.seed)
+        limits = LimitWorkload(seed: scenario.seed)
         software = SoftwareWorkload(seed: scenario.seed)
         let logStoreWait = BlobTiming(profile: scenario.profile).logStoreWait
         outputChecker = OutputChecker(storeWait: logStoreWait / VirtualClock.rateMax)
@@ -323,6 +325,7 @@ package final class World {
         guard machine.life == life else { return }
         checkQueues(of: machine)
         checkShares(of: machine)
+        checkLimitCounts(of: machine)
         if !clients.jobs.isEmpty {
             software.install(on: machine.index, duringFaults: isSafetyPhase)
         }

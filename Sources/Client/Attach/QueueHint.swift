@@ -9,7 +9,7 @@ struct QueueHint {
     /// Waits that every task passes through, and that are told only if two looks in a row find them.
     private static let passingKinds = ["turn", "fetch"]
     /// Waits that are normal for the other members of an array that runs.
-    private static let busyKinds = ["turn", "fetch", "no_room", "array_limit"]
+    private static let busyKinds = ["turn", "fetch", "no_room", "array_limit", "user_limit"]
 
     /// What the user was told last.
     private var told: WaitView?

@@ -46,8 +46,8 @@ struct FeatureGate: Sendable {
         return peers.filter { !lacking.contains($0) }
     }
 
-    /// Why tasks that need a level are refused; `nil` when they are not.
-    func refusal(of level: FeatureLevel) -> Refusal? {
+    /// Why tasks that need a level are refused, or another `action`; `nil` when they are not.
+    func refusal(of level: FeatureLevel, to action: String? = nil) -> Refusal? {
         guard !isOpen(level) else { return nil }
         let names = older.filter { $0.metadata.features < level && !isForgotten($0) }
             .map { "\($0.name) (\($0.metadata.release))" }.sorted()
@@ -61,9 +61,9 @@ struct FeatureGate: Sendable {
         let list = NameList(names, shownMax: FeatureGate.namesMax)
         return Refusal(
             .conflict,
-            "the cluster can't run \(feature) while some nodes have an older version: "
-                + "\(list); upgrade them, or run `client nodes forget` for those that are gone "
-                + "permanently")
+            "the cluster can't \(action ?? "run \(feature)") while some nodes have an older "
+                + "version: \(list); upgrade them, or run `client nodes forget` for those that are "
+                + "gone permanently")
     }
 
     /// Reads the members, and tells peers that have come into reach whom an operator has forgotten.

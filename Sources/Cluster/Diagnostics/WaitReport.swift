@@ -17,6 +17,7 @@ package struct WaitReport {
     let schedules: Schedules
     let gate: StartGate
     let clock: NodeClock
+    let limits: LimitReport
     let takesWork: Bool
     let ownTroubles: [NodeTrouble]
     let stuckCount: Int
@@ -57,12 +58,15 @@ package struct WaitReport {
         }
         if record.isCancelRequested { return outage }
         let placement = placement(of: record)
-        let blocked = [dependencies(of: record).wait, placement.clusterWideObstacle, outage]
+        let blocked = [
+            dependencies(of: record).wait, lowLimit(for: placement), placement.clusterWideObstacle,
+            outage,
+        ]
         if let wait = WaitReason(allOf: blocked) ?? arrayWait(of: record) { return wait }
         guard placement.arrayObstacle == nil else { return nil }
         return placement.missingFiles ?? delay(of: placement.record)
             ?? (configuration.takesTasks ? missingLease : nil)
-            ?? doubt(about: record, placement) ?? placement.roomOrTurn
+            ?? limitWait(of: placement) ?? doubt(about: record, placement) ?? placement.roomOrTurn
     }
 
     /// For each member, why it has not taken a task; empty when there is no such task.
@@ -72,7 +76,8 @@ package struct WaitReport {
         let placement = placement(of: record)
         // Missing files are the cause of their backoff, and each verdict names them.
         let delay = placement.missingFiles == nil ? delay(of: placement.record) : nil
-        let shared = [dependencies(of: record).wait, outage ?? delay]
+        let limit = lowLimit(for: placement) ?? limitWait(of: placement)
+        let shared = [dependencies(of: record).wait, limit, outage ?? delay]
         return placement.verdicts(
             absentHolder: absentHolder(of: record)?.reason,
             sharedObstacles: shared.compactMap { $0?.reason }, ahead: position?.text)
@@ -82,7 +87,8 @@ package struct WaitReport {
     package func obstacleEverywhere(to id: TaskID) -> WaitReason? {
         guard let record = table.record(id), record.state == .queued else { return nil }
         let placement = placement(of: record)
-        return placement.clusterWideObstacle ?? doubt(about: record, placement)
+        return placement.clusterWideObstacle ?? lowLimit(for: placement)
+            ?? doubt(about: record, placement)
     }
 
     /// A task's status, with its standing wait.
@@ -161,6 +167,23 @@ package struct WaitReport {
         wait.reason += "; without one, the task is stopped when this node's lease expires"
         wait.timeLeft = max(session.leaseUntil - now, .zero)
         return wait
+    }
+
+    /// A limit that a queued task exceeds on its own.
+    private func lowLimit(for placement: PlacementReport) -> WaitReason? {
+        let record = placement.record
+        guard record.state == .queued, placement.arrayObstacle == nil else { return nil }
+        return limits.obstacle(
+            to: record.spec, needing: record.demand(on: membership.id, membership))
+    }
+
+    /// A limit that a queued task exceeds together with its submitter's running ones.
+    private func limitWait(of placement: PlacementReport) -> WaitReason? {
+        let record = placement.record
+        guard record.state == .queued else { return nil }
+        return limits.wait(
+            of: record.spec, needing: record.demand(on: membership.id, membership),
+            at: now.map(clock.wall.time))
     }
 
     /// An array that has begun shows that some node can run it.

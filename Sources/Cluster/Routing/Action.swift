@@ -47,6 +47,8 @@ enum Action {
     indirect case yieldToData(of: TaskID, [TaskID], waited: Duration)
     /// Have the scheduler look at its candidates again.
     case wakeScheduler
+    /// Enforce the limits that the replica has now.
+    case limitsChanged
     case gate(StartGate.Command)
     case supervisor(ContainerSupervisor.Command)
     indirect case checkpoints(CheckpointCommand)

@@ -9,6 +9,7 @@ struct DiskTickets: Sendable {
         case table(TableTicket)
         case lock(LockTicket)
         case images(RegisterTicket)
+        case limits(RegisterTicket)
         /// The rows of a rotated key; the driver then stores the key itself.
         case key(PublicKey)
         /// The row of this node's drain.

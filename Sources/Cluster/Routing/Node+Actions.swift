@@ -39,6 +39,7 @@ extension Node {
             perform(
                 yieldToData(of: spec, chunks, since: now - waited, at: now), at: now, emit: emit)
         case .wakeScheduler: scheduler.wake()
+        case .limitsChanged: limitsChanged(at: now, emit: emit)
         case .gate(let command): perform(gate.handle(command, table, at: now), at: now, emit: emit)
         case .supervisor(let command): supervisor(command, at: now, emit: emit)
         case .checkpoints(let command): perform(route(command, at: now), at: now, emit: emit)

@@ -47,6 +47,7 @@ extension Node {
         images.blobPeers = features.peers
         images.ownerPeers = Set(features.peers(with: .schedules))
         perform(trees.peersChanged(features.peers, at: now) + news, at: now, emit: emit)
+        perform(limits.peersChanged(features.peers(with: .release3), at: now), at: now, emit: emit)
     }
 
     /// Keeps named trees, logs, verdicts and the versions that may join in step with a task's record.
@@ -55,7 +56,9 @@ extension Node {
         let record = table.record(task)
         if let record { logs.taskChanged(record) }
         perform(scheduler.systemFiles.taskChanged(task, record), at: now, emit: emit)
-        membership.requiredFeatures = min(trees.index.requiredFeatures, configuration.features)
+        let timers = limitLedger.taskChanged(task, record, scheduler.stealer.ring, at: now)
+        perform(timers, at: now, emit: emit)
+        membership.requiredFeatures = requiredFeatures
         perform(gate.taskChanged(task, table, scheduler.stealer.ring, at: now), at: now, emit: emit)
     }
 

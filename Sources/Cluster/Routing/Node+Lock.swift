@@ -100,6 +100,9 @@ extension Node {
     ) {
         scheduler.denied(task)
         emit(.observe(.claimDenied(task)))
+        if case .heldBy(_, let token, _) = denial, let record = arrays.candidate(task, table) {
+            perform(limitLedger.denied(record, heldAs: token, at: now), at: now, emit: emit)
+        }
         switch denial {
         case .heldBy, .notBefore, .noSession:
             // A change that arrived during the claim may have taken the task out of the queue.

@@ -68,6 +68,8 @@ extension Node {
             perform(clock.received(Array(bytes), from: peer, at: now), at: now, emit: emit)
         case .drain(let bytes):
             perform(admin.drains.received(bytes, from: peer), at: now, emit: emit)
+        case .limits(let bytes):
+            perform(received(limits: bytes, from: peer, at: now), at: now, emit: emit)
         case .logQuery, .logAnswer, .logCopy, .logKept, .copyQuery:
             let actions = logs.received(
                 message, from: peer, table, membership, &queryCounter, at: now)

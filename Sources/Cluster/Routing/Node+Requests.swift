@@ -78,6 +78,7 @@ extension Node {
                 of: task, path: path, for: id, table, membership, &queryCounter, at: now)
         case .drain(let node, let command):
             try admin.drains.start(command, at: node, for: id, membership, &queryCounter, at: now)
+        case .changeLimits(let change): try changeLimits(change, for: id, at: now)
         case .shutDown: lifecycle.shutDown(for: id)
         case .leave:
             try lifecycle.leave(
@@ -136,7 +137,11 @@ extension Node {
     ) throws(Refusal) -> Submission {
         let submission = try Submission(
             spec, as: task, ack: ack, table, images.catalog, membership.members, features)
-        if !submission.isRepeat, let refusal = arrays.refusal(of: spec) { throw refusal }
+        if !submission.isRepeat,
+            let refusal = arrays.refusal(of: spec) ?? limitLedger.refusal(of: spec, arrays)
+        {
+            throw refusal
+        }
         return submission
     }
 

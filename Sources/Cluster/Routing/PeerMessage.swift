@@ -45,6 +45,8 @@ enum PeerMessage {
     case clock(ArraySlice<UInt8>)
     /// A `DrainMessage`; only for peers with `FeatureLevel.schedules`.
     case drain(ArraySlice<UInt8>)
+    /// A `LimitMessage`; only for peers with `FeatureLevel.release3`.
+    case limits(ArraySlice<UInt8>)
 
     /// A question for another node's log.
     struct LogQuery {
@@ -77,6 +79,7 @@ enum PeerMessage {
         case cancel = 42
         case clock = 45
         case drain = 57
+        case limits = 78
     }
 
     /// The longest wait that a peer may ask for.
@@ -111,6 +114,7 @@ enum PeerMessage {
         case .cancel(let bytes): return PeerMessage.wrap(.cancel, bytes)
         case .clock(let bytes): return PeerMessage.wrap(.clock, bytes)
         case .drain(let bytes): return PeerMessage.wrap(.drain, bytes)
+        case .limits(let bytes): return PeerMessage.wrap(.limits, bytes)
         case .logQuery(let query):
             writer.byte(Kind.logQuery.rawValue)
             writer.varint(query.read.value)
@@ -188,6 +192,7 @@ enum PeerMessage {
         case .cancel: self = .cancel(reader.rest())
         case .clock: self = .clock(reader.rest())
         case .drain: self = .drain(reader.rest())
+        case .limits: self = .limits(reader.rest())
         case .logQuery:
             let read = LogReadID(try reader.varint())
             let container = try ContainerID(from: &reader)

@@ -111,6 +111,9 @@ struct Scheduler: Sendable {
     /// Counts each running task at the larger of its reservation and its measured use.
     mutating func overuseMeasured(_ excess: [MeasuredUse]) { stealer.setOveruse(excess) }
 
+    /// Sets what limits leave to each submitter; call it before each round.
+    mutating func limit(to allowances: LimitAllowances) { stealer.limit(to: allowances) }
+
     /// Requests another round: a wait is over, or something else may allow a claim.
     mutating func wake() { stealer.wake() }
 
@@ -146,7 +149,9 @@ struct Scheduler: Sendable {
         }
         // A task that only needs closing fits anywhere, and is queued afresh before all others.
         let resources = onlyCloses ? .zero : record.demand(on: node, membership)
-        let key = onlyCloses ? .closing : QueueKey(record.spec)
+        var key = onlyCloses ? .closing : QueueKey(record.spec)
+        // A task on a lost node counts against limits already, and must not wait for itself.
+        if record.state != .queued, stealer.isLimited(key) { key = key.exempt }
         if stealer.resources(of: record.id) != resources || stealer.key(of: record.id) != key {
             withdraw(record.id)
         }
@@ -275,9 +280,10 @@ struct Scheduler: Sendable {
         }
         if let failure { return [.lock(.close(id.task, id.token, failure))] }
         // Any node may claim a task only to close it, and reserves nothing for that. If a newer
-        // row made the task runnable meanwhile, neither eligibility nor room has been checked.
+        // row made the task runnable meanwhile, eligibility, room and limits are unchecked.
         let spec = record.spec
-        guard mayRun(spec), reserved == spec.resources || stealer.hasRoom(for: spec.resources)
+        guard mayRun(spec), reserved == spec.resources || stealer.hasRoom(for: spec.resources),
+            spec.resources.fits(within: reserved ?? .zero) || !stealer.isLimited(QueueKey(spec))
         else { return [release, .reconsider(id.task)] }
         return [.supervisor(.run(Claim(id: id, session: session, spec: spec, count: count)))]
     }

@@ -68,6 +68,14 @@ package struct Stealer: Sendable {
     /// Gives tasks another capacity from now on.
     mutating func resize(to capacity: Resources) { self.capacity = capacity }
 
+    /// Sets what limits leave to each submitter; each pass needs that afresh.
+    mutating func limit(to allowances: LimitAllowances) { queue.limit(to: allowances) }
+
+    /// Whether limits may hold back the tasks of a line.
+    func isLimited(_ key: QueueKey) -> Bool {
+        !key.isExempt && queue.allowances[key.submitter] != nil
+    }
+
     // MARK: Candidates
 
     /// How many tasks the node could claim if it had room.
@@ -172,6 +180,7 @@ package struct Stealer: Sendable {
         if let kept, kept.end <= now || !kept.resources.fits(within: room(beside: .zero)) {
             self.kept = nil
         }
+        if let kept, !queue.isWithinLimit(kept.task) { self.kept = nil }
         nextPass.bringForward(to: kept?.end)
         let contention = Contention(policy, ring, shares, at: now)
         let order = LineOrder(&queue, from: firstLine, fitting: room, shares, contention, at: now)
@@ -258,7 +267,7 @@ package struct Stealer: Sendable {
     /// The task for which room is kept, if it fits and its wait is over.
     private mutating func dueFavored(in pass: Pass, at now: Instant) -> Candidate? {
         guard let task = kept?.task, !pass.named.contains(task), let favored = queue[task],
-            hasRoom(for: favored.resources)
+            hasRoom(for: favored.resources), queue.isWithinLimit(task)
         else { return nil }
         let due = earliestClaim(of: favored, lag: lag(for: task))
         if due <= now { return favored }
@@ -315,6 +324,7 @@ package struct Stealer: Sendable {
     /// The lock is asked for a task that a pass has named.
     package mutating func ask(for choice: Choice) {
         reserve(choice.resources)
+        queue.spendAllowance(on: choice.task)
         asked[choice.task] = (choice.resources, reportCount)
     }
 

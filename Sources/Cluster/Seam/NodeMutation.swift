@@ -72,6 +72,12 @@ package enum NodeMutation: String, MutationSwitch {
     case trustsOldClockReadings
     /// Starts a delayed task at once.
     case ignoresStartTime
+    /// Checks each task of a batch against its submitter's limits, but not their sum.
+    case limitsIgnoreOwnBatch
+    /// Goes on counting a task against its submitter's limits after it has ended.
+    case limitsCountEndedTasks
+    /// Accepts submissions beyond a limit of unfinished tasks.
+    case ignoresTaskLimit
     /// Takes work again after a restart, although it was drained.
     case forgetsDrain
     /// Stops a task at a drain's deadline although it may not run again.

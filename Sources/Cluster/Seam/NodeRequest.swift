@@ -68,6 +68,8 @@ package enum NodeRequest: Sendable {
     /// Drain a member, resume it, or ask how far it has come; answered by `drain` once the change is
     /// on that member's disk.
     indirect case drain(NodeID, DrainCommand)
+    /// Set or unset limits of a submitter; answered by `accepted` once that is on this node's disk.
+    case changeLimits(LimitChange)
     /// The daemon is about to stop: take no more work; running tasks go on. Answered by `accepted`.
     case shutDown
 }

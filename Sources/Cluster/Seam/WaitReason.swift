@@ -34,6 +34,10 @@ package struct WaitReason: Hashable, Sendable {
         case backoff
         /// As many members of the array run as it allows.
         case arrayLimit = "array_limit"
+        /// The submitter's running tasks leave too little of one of its limits.
+        case userLimit = "user_limit"
+        /// The task alone needs more than one of its submitter's limits.
+        case userLimitTooLow = "user_limit_too_low"
         /// The image or the input files are being fetched, or are missing.
         case fetch
     }

@@ -15,6 +15,7 @@ struct APIControllers: Sendable {
     let images: ImageController
     let nodes: NodeController
     let cluster: ClusterController
+    let limits: LimitController
     let apiTokens: APITokenController
     let monitoring: MonitoringController
     let dashboard: DashboardController
@@ -41,6 +42,7 @@ struct APIControllers: Sendable {
         images = ImageController(driver, defaultRegistry)
         nodes = NodeController(driver)
         cluster = ClusterController(driver)
+        limits = LimitController(driver, tokens)
         apiTokens = APITokenController(tokens, tls)
         monitoring = MonitoringController(driver, bodies)
         dashboard = DashboardController(driver, finder, scanner, replies)

@@ -72,6 +72,8 @@ extension APIRoute {
         APIRoute(.post, APIPaths.lockRecovery, .admin) { $0.cluster.recoverLock },
         APIRoute(.post, APIPaths.keyRotation, .admin) { $0.cluster.rotateKey },
         APIRoute(.get, APIPaths.usage, .everyRole) { $0.cluster.usage },
+        APIRoute(.get, APIPaths.limits, .everyRole) { $0.limits.list },
+        APIRoute(.post, APIPaths.limitChange, .admin) { $0.limits.change },
         APIRoute(.get, APIPaths.events, .everyRole) { $0.events.cluster },
 
         APIRoute(.get, APIPaths.images, .everyRole) { $0.images.list },

@@ -25,6 +25,7 @@ extension NodeRequest {
         case .forget(let node), .evict(let node, _), .drain(let node, _): [("node", "\(node)")]
         case .nameImage(let name, let digest, _, _):
             [("image", "\(name)"), ("digest", digest?.description)]
+        case .changeLimits(let change): change.auditDetails
         default: []
         }
     }
@@ -48,5 +49,20 @@ extension TaskSpec {
             ("cron", schedule?.cron),
             ("priority", priority == 0 ? nil : "\(priority)"),
         ]
+    }
+}
+
+extension LimitChange {
+    fileprivate var auditDetails: [AuditLine.Field] {
+        let values = LimitKind.allCases.map { kind -> AuditLine.Field in
+            switch settings[kind] {
+            case nil: (kind.name, nil)
+            case .unset: (kind.name, "unset")
+            case .unlimited: (kind.name, "unlimited")
+            case .atMost(let amount):
+                (kind.name, kind == .memory ? "\(amount)" : kind.number(amount))
+            }
+        }
+        return [("submitter", submitter), ("default", submitter == nil ? "true" : nil)] + values
     }
 }

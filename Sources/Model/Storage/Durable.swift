@@ -28,6 +28,8 @@ package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
     case images = 8
     /// For how long the node has run in all its lives.
     case runningTime = 9
+    /// The limits of submitters, by kind and name.
+    case limits = 10
 
     /// Orders by number.
     package static func < (left: DurableSpace, right: DurableSpace) -> Bool {

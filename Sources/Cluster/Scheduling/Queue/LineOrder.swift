@@ -115,7 +115,7 @@ struct LineOrder: Sendable {
         // Of its lines that ageing has lifted to its highest priority, the one that waited longest.
         let lifted = entries[best...].prefix { $0.account == highest.account }
             .filter { Int($0.priority) + $0.age >= Int(highest.priority) }
-        return lifted.max { $0.age < $1.age }
+        return lifted.max { ($0.age, $0.priority, $1.since) < ($1.age, $1.priority, $0.since) }
     }
 
     /// A submitter's share, with the claims of this pass.

@@ -9,6 +9,7 @@ struct QueueLines: Sendable {
     /// Changes whenever the indices do.
     private(set) var revision: UInt64 = 0
     private var keyOfTask: [TaskID: QueueKey] = [:]
+    private(set) var allowances = LimitAllowances()
 
     // MARK: Changes
 
@@ -23,6 +24,7 @@ struct QueueLines: Sendable {
         if line == keys.count || keys[line] != key {
             keys.insert(key, at: line)
             queues.insert(StealQueue(), at: line)
+            updateAllowance(of: line)
             revision += 1
         }
         queues[line].insert(task, resources: resources, at: now, generator: generator)
@@ -44,6 +46,29 @@ struct QueueLines: Sendable {
         if let key = keyOfTask[task] { change(&queues[position(of: key)]) }
     }
 
+    /// Sets what limits leave to each submitter.
+    mutating func limit(to allowances: LimitAllowances) {
+        guard allowances.limits.isInForce || self.allowances.limits.isInForce else { return }
+        self.allowances = allowances
+        for line in keys.indices { updateAllowance(of: line) }
+    }
+
+    /// Counts a task that the lock is asked for against its submitter's limits, until `limit`.
+    mutating func spendAllowance(on task: TaskID) {
+        guard let key = keyOfTask[task], !key.isExempt, allowances[key.submitter] != nil,
+            let candidate = self[task]
+        else { return }
+        // Hidden for the rest of the pass, or `scanWindow` would count it again.
+        withLine(of: task) { $0.postpone(task, until: candidate.notBefore + .nanoseconds(1)) }
+        guard !allowances.mutation.isOn(.limitsIgnoreOwnBatch) else { return }
+        allowances.add(candidate.resources, to: key.submitter)
+        var line = keys.partitionPoint { $0.submitter < key.submitter }
+        while line < keys.count, keys[line].submitter == key.submitter {
+            updateAllowance(of: line)
+            line += 1
+        }
+    }
+
     /// Ends the postponements that are over, and returns when the next one is.
     mutating func endRests(at now: Instant) -> Instant? {
         var next: Instant?
@@ -63,6 +88,12 @@ struct QueueLines: Sendable {
     }
 
     func key(of task: TaskID) -> QueueKey? { keyOfTask[task] }
+
+    /// Whether a task is queued, and its submitter's limits allow it.
+    func isWithinLimit(_ task: TaskID) -> Bool {
+        guard let key = keyOfTask[task], let candidate = self[task] else { return false }
+        return queues[position(of: key)].allowance?.admits(candidate.resources) != false
+    }
 
     /// The index of a line; `nil` when it has no tasks.
     func line(of key: QueueKey) -> Int? {
@@ -87,6 +118,10 @@ struct QueueLines: Sendable {
             else { return false }
             return oldest.notBefore <= cutoff && oldest.resources.counts.isEmpty
         }
+    }
+
+    private mutating func updateAllowance(of line: Int) {
+        queues[line].allowance = keys[line].isExempt ? nil : allowances[keys[line].submitter]
     }
 
     /// Where a key is, or belongs.

@@ -60,6 +60,8 @@ struct StealQueue: Sendable {
     /// A busy node asks about the same room again and again, and then needs no search.
     private var head = (position: 0, room: Resources.zero)
     private(set) var rests = TimerHeap<Rest>()
+    /// What limits leave to the line's submitter; no query finds a task that needs more.
+    var allowance: LimitAllowance?
 
     /// How many of the oldest candidates that find room are weighed against each other; bounds the
     /// work of one choice.
@@ -146,11 +148,14 @@ struct StealQueue: Sendable {
     subscript(task: TaskID) -> Candidate? { positions[task].map { order[$0] } }
 
     /// Whether a candidate may fit; `false` is certain.
-    func mayFit(within room: Resources) -> Bool { sizes.mayFit(within: room) }
+    func mayFit(within room: Resources) -> Bool {
+        sizes.mayFit(within: allowance?.cap(room) ?? room)
+    }
 
     /// The oldest candidate that fits and is not postponed; corrects the index on the way.
     mutating func oldest(fitting room: Resources) -> Candidate? {
-        guard mayFit(within: room) else { return nil }
+        let room = allowance?.cap(room) ?? room
+        guard sizes.mayFit(within: room) else { return nil }
         let first = firstPosition(fitting: room)
         if first < order.count, isClaimable(at: first, within: room) { return order[first] }
         var start = first / StealQueue.blockCount
@@ -175,15 +180,22 @@ struct StealQueue: Sendable {
     ///
     /// Stops after `windowCount` of them, or when `visit` returns `false`. Those that `isPassed` names
     /// by their task and `since` count without a visit, which saves copying them.
+    ///
+    /// It also stops where they use up the allowance together. So nodes compete for the same few
+    /// tasks, and the lock keeps them within the limit.
     func scanWindow(
         fitting room: Resources, except isPassed: (TaskID, Instant) -> Bool = { _, _ in false },
         _ visit: (Candidate) -> Bool
     ) {
+        let room = allowance?.cap(room) ?? room
+        var unspent = allowance
         let first = firstPosition(fitting: room)
         var (start, left) = (first / StealQueue.blockCount, StealQueue.windowCount)
         while let block = sizes.firstBlock(from: start, fitting: room) {
             for position in places(of: block)
             where position >= first && isClaimable(at: position, within: room) {
+                guard unspent?.admits(order[position].resources) != false else { return }
+                unspent?.spend(order[position].resources)
                 if !isPassed(order[position].task, order[position].since), !visit(order[position]) {
                     return
                 }
@@ -206,6 +218,7 @@ struct StealQueue: Sendable {
             guard candidate.since <= cutoff, found.count * parts < StealQueue.sizesMax
             else { break }
             guard !candidate.isResting, !candidate.isHeld,
+                allowance?.admits(candidate.resources) != false,
                 !found.contains(where: { $0.resources == candidate.resources })
             else { continue }
             found.append(candidate)

@@ -10,7 +10,7 @@ struct Receipt: Sendable {
     private(set) var notices: [String] = []
 
     private static let lastingWaits: [WaitReason.Kind] = [
-        .noQuorum, .recovery, .noEligibleNode, .unknownEligibility, .drained,
+        .noQuorum, .recovery, .noEligibleNode, .unknownEligibility, .drained, .userLimitTooLow,
     ]
 
     init(for task: TaskID, copies: Int, ack: String?, on node: Node) {

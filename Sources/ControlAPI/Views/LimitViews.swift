@@ -1,0 +1,147 @@
+package import Model
+
+/// Amounts of what can be limited.
+package struct LimitAmounts: KnownFields, Hashable {
+    /// GPUs.
+    package var gpus: UInt64?
+    /// Cores.
+    package var cpus: Double?
+    /// Bytes of memory.
+    package var memory: UInt64?
+    /// Unfinished tasks.
+    package var tasks: UInt64?
+
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { Set(LimitKind.allCases.map(\.name)) }
+
+    /// The largest limit of GPUs or tasks.
+    private static let countMax: UInt64 = 1_000_000_000
+    /// The largest limit of cores.
+    private static let coresMax = 1_000_000.0
+    /// The least memory that a task can ask for; a smaller limit lacks its unit.
+    private static let memoryBytesMin: UInt64 = 4 << 20
+
+    /// Shows amounts that are in the units of their kinds.
+    package init(_ amounts: [LimitKind: UInt64] = [:]) {
+        (gpus, memory, tasks) = (amounts[.gpus], amounts[.memory], amounts[.tasks])
+        cpus = amounts[.cpus].map { Double($0) / 1_000 }
+    }
+
+    /// One amount in the unit of its kind.
+    package subscript(kind: LimitKind) -> UInt64? {
+        switch kind {
+        case .gpus: gpus
+        case .cpus: cpus.flatMap { UInt64(exactly: ($0 * 1_000).rounded()) }
+        case .memory: memory
+        case .tasks: tasks
+        }
+    }
+
+    /// Throws unless each amount can be a limit.
+    func checkAsLimits() throws(InvalidInput) {
+        for kind in [LimitKind.gpus, .tasks] where self[kind] ?? 0 > Self.countMax {
+            throw InvalidInput("the limit of \(kind.name) is too large; use 0 to \(Self.countMax)")
+        }
+        if let cpus, cpus != 0, !(0.001...Self.coresMax).contains(cpus) {
+            throw InvalidInput(
+                "the limit of cpus is out of range; use 0, or 0.001 to \(Int(Self.coresMax))")
+        }
+        if let memory, memory != 0, memory < Self.memoryBytesMin {
+            throw InvalidInput(
+                "the limit of memory is \(memory) bytes, less than any task needs; give a unit, as "
+                    + "in 128G")
+        }
+    }
+}
+
+/// What `POST /v1/limits/change` takes; limits that it does not name stay as they are.
+package struct LimitRequest: KnownFields, Hashable {
+    /// Whose limits change.
+    package var submitter: String?
+    /// Whether the default changes instead.
+    package var isDefault: Bool?
+    /// The new limits.
+    package var limits: LimitAmounts?
+    /// The kinds that are to have no limit, whatever the default.
+    package var unlimited: [String]?
+    /// The kinds that are to follow the default again.
+    package var unset: [String]?
+
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
+    /// Those with fields of their own.
+    package static var parts: [String: any KnownFields.Type] { ["limits": LimitAmounts.self] }
+
+    /// Makes a request that changes nothing yet; without a submitter, for the default.
+    package init(submitter: String?) {
+        self.submitter = submitter
+        isDefault = submitter == nil ? true : nil
+    }
+
+    /// The change that it asks for.
+    package func change() throws(InvalidInput) -> LimitChange {
+        guard (submitter == nil) == (isDefault == true) else {
+            throw InvalidInput("give either a submitter or \"default\": true")
+        }
+        try limits?.checkAsLimits()
+        var settings: [LimitKind: LimitSetting] = [:]
+        for kind in LimitKind.allCases { settings[kind] = limits?[kind].map { .atMost($0) } }
+        for (names, setting) in [(unlimited, LimitSetting.unlimited), (unset, .unset)] {
+            for name in names ?? [] {
+                guard let kind = LimitKind.allCases.first(where: { $0.name == name }) else {
+                    throw InvalidInput("there is no limit \(name); use gpus, cpus, memory or tasks")
+                }
+                guard settings.updateValue(setting, forKey: kind) == nil else {
+                    throw InvalidInput("the limit of \(name) is named twice; name it once")
+                }
+            }
+        }
+        return LimitChange(submitter: submitter, settings)
+    }
+
+    private enum CodingKeys: String, CodingKey, CaseIterable {
+        case submitter, limits, unlimited, unset
+        case isDefault = "default"
+    }
+}
+
+/// One submitter's limits, and what counts against them.
+package struct SubmitterLimitsView: Codable, Hashable, Sendable {
+    /// The submitter; absent for tasks that record none.
+    package var submitter: String?
+    /// The limits in force, its own or the default; absent where there is none.
+    package var limits: LimitAmounts
+    /// The kinds for which it does not follow the default.
+    package var own: [String]
+    /// What counts against them now.
+    package var used: LimitAmounts
+
+    /// Makes a view.
+    package init(submitter: String?, limits: LimitAmounts, own: [String], used: LimitAmounts) {
+        self.submitter = submitter
+        self.limits = limits
+        self.own = own
+        self.used = used
+    }
+}
+
+/// The cluster's limits, as one node knows them.
+package struct LimitsView: Codable, Hashable, Sendable {
+    /// The limits of submitters that have none of their own.
+    package var defaults: LimitAmounts
+    /// Those who have limits of their own or unfinished tasks; empty while nobody has a limit.
+    package var submitters: [SubmitterLimitsView]
+    /// What the admin should know about a change.
+    package var warnings: [String]?
+
+    /// Makes a view.
+    package init(defaults: LimitAmounts, submitters: [SubmitterLimitsView]) {
+        self.defaults = defaults
+        self.submitters = submitters
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case submitters, warnings
+        case defaults = "default"
+    }
+}

@@ -1,0 +1,68 @@
+import Cluster
+import ControlAPI
+import Hummingbird
+import Model
+
+/// The limits of submitters.
+struct LimitController: Sendable {
+    private let driver: NodeDriver
+    private let tokens: APITokenService
+
+    init(_ driver: NodeDriver, _ tokens: APITokenService) {
+        (self.driver, self.tokens) = (driver, tokens)
+    }
+
+    func list(_: APIContext) async throws -> Response { try .json(try await limits()) }
+
+    func change(_ context: APIContext) async throws -> Response {
+        let request: LimitRequest = try await context.decode()
+        let change = try request.change()
+        try await driver.ask(.changeLimits(change), audit: context.audit)
+        var view = try await limits()
+        var warnings = view.submitters.flatMap { Self.excesses(of: $0, after: change) }
+        if let name = change.submitter, change.settings.values.contains(where: { $0 != .unset }),
+            try await !isKnown(name)
+        {
+            warnings.append(
+                "this node knows no user, API token or task of the name \(name); the limits are "
+                    + "set, so check the spelling, or undo them with 'client limits unset'")
+        }
+        view.warnings = warnings
+        return try .json(view)
+    }
+
+    private func limits() async throws -> LimitsView {
+        try await driver.read { node in
+            let report = node.limitReport
+            let submitters = report.submitters.map { status in
+                SubmitterLimitsView(
+                    submitter: status.submitter, limits: LimitAmounts(status.limits),
+                    own: LimitKind.allCases.filter(status.own.contains).map(\.name),
+                    used: LimitAmounts(status.used))
+            }
+            return LimitsView(defaults: LimitAmounts(report.defaults), submitters: submitters)
+        }
+    }
+
+    private func isKnown(_ name: String) async throws -> Bool {
+        if tokens.records(at: NodeDriver.wallTime).contains(where: { $0.name == name }) {
+            return true
+        }
+        if try await UserDatabase.account(named: name) != nil { return true }
+        return try await driver.read { $0.limitReport.hasTasks(of: name) }
+    }
+
+    /// Where a submitter has more already than a changed limit allows.
+    private static func excesses(of view: SubmitterLimitsView, after change: LimitChange)
+        -> [String]
+    {
+        guard let name = view.submitter, change.submitter ?? name == name else { return [] }
+        return LimitKind.allCases.compactMap { kind in
+            guard change.settings[kind] != nil, let limit = view.limits[kind],
+                let used = view.used[kind], used > limit
+            else { return nil }
+            return "\(name) has \(kind.text(used)), over the limit of \(kind.number(limit)); "
+                + "no task is stopped for that"
+        }
+    }
+}

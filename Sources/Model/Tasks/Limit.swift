@@ -1,0 +1,87 @@
+/// What an admin can limit for each submitter; the numbers stand on disk and on the wire.
+package enum LimitKind: UInt8, CaseIterable, Sendable {
+    /// The GPUs that running tasks reserve.
+    case gpus = 1
+    /// The thousandths of cores that they reserve.
+    case cpus = 2
+    /// The bytes of memory that they reserve.
+    case memory = 3
+    /// The tasks that have not ended.
+    case tasks = 4
+
+    /// What the command line and the API call it.
+    package var name: String {
+        switch self {
+        case .gpus: "gpus"
+        case .cpus: "cpus"
+        case .memory: "memory"
+        case .tasks: "tasks"
+        }
+    }
+
+    /// How much of it some resources are; none for `tasks`.
+    package func amount(in resources: Resources) -> UInt64 {
+        switch self {
+        case .gpus: UInt64(resources.counts[ResourceCounts.gpu])
+        case .cpus: UInt64(resources.cpuMillis)
+        case .memory: resources.memoryBytes
+        case .tasks: 0
+        }
+    }
+
+    /// An amount as a command line takes it, such as `0.5` or `128G`; sizes are rounded.
+    package func number(_ amount: UInt64) -> String {
+        func decimal(thousandths: UInt64) -> String {
+            var digits = "\(1_000 + thousandths % 1_000)".dropFirst()
+            while digits.last == "0" { digits.removeLast() }
+            return "\(thousandths / 1_000)" + (digits.isEmpty ? "" : ".\(digits)")
+        }
+        switch self {
+        case .gpus, .tasks: return "\(amount)"
+        case .cpus: return decimal(thousandths: amount)
+        case .memory:
+            let units: [(name: String, bytes: UInt64)] = [
+                ("T", 1 << 40), ("G", 1 << 30), ("M", 1 << 20), ("K", 1 << 10),
+            ]
+            guard let unit = units.first(where: { amount >= $0.bytes }) else { return "\(amount)" }
+            let hundredths = (Double(amount) / Double(unit.bytes) * 100).rounded()
+            return decimal(thousandths: UInt64(hundredths) * 10) + unit.name
+        }
+    }
+
+    /// An amount in words, such as `2 GPUs`.
+    package func text(_ amount: UInt64) -> String {
+        let number = number(amount)
+        let plural = number == "1" ? "" : "s"
+        return switch self {
+        case .gpus: "\(number) GPU\(plural)"
+        case .cpus: "\(number) core\(plural)"
+        case .memory: "\(number) of memory"
+        case .tasks: "\(number) unfinished task\(plural)"
+        }
+    }
+}
+
+/// What an admin has said about one limit.
+package enum LimitSetting: Hashable, Sendable {
+    /// Nothing: a submitter has the default.
+    case unset
+    /// There is no limit, whatever the default.
+    case unlimited
+    /// The most that is allowed, in the unit of its `LimitKind`.
+    case atMost(UInt64)
+}
+
+/// An admin's change of some limits; the others stay as they are.
+package struct LimitChange: Hashable, Sendable {
+    /// Whose limits change; `nil` for the default.
+    package var submitter: String?
+    /// The new settings.
+    package var settings: [LimitKind: LimitSetting]
+
+    /// Makes a change.
+    package init(submitter: String?, _ settings: [LimitKind: LimitSetting]) {
+        self.submitter = submitter
+        self.settings = settings
+    }
+}
