@@ -12,7 +12,7 @@ MAGPIE_PACKAGES=(
 
 # What only some tests need. PACKAGE:PROGRAM is not installed where /usr/bin/PROGRAM exists already.
 MAGPIE_TEST_PACKAGES=(
-    podman uidmap chromium mmdebstrap dnsmasq-base curl:curl man-db:man mandoc:mandoc zsh:zsh fish:fish
+    podman uidmap slirp4netns chromium mmdebstrap dnsmasq-base curl:curl man-db:man mandoc:mandoc zsh:zsh fish:fish
     python3:python3 nodejs:node maven:mvn default-jre-headless:java runc:runc make:make git:git e2fsprogs
 )
 # The same, but these change /usr/include, so they must not be installed while a build runs.

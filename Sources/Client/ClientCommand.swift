@@ -32,7 +32,7 @@ struct ClientCommand: AsyncParsableCommand {
             WaitCommand.self, RetryCommand.self,
             WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
             DashboardCommand.self, TopCommand.self,
-            ExecCommand.self, ScheduleCommand.self,
+            ExecCommand.self, ForwardCommand.self, ScheduleCommand.self,
             HealthCommand.self, LimitsCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,
         ])

@@ -26,6 +26,12 @@ package enum APIPaths {
     package static let shares = "/v1/shares"
     /// An array's members, counted by state in equal cells.
     package static func members(_ array: String) -> String { "\(task(array))/members" }
+    /// `POST` with an upgrade to `forwardProtocol`: a TCP connection to a port in a task.
+    package static func forward(_ id: String, port: UInt16) -> String {
+        "\(task(id))/forward?port=\(port)"
+    }
+    /// The name of the protocol of forwarded connections, for the `Upgrade` header.
+    package static let forwardProtocol = "magpie-forward/1"
     /// Join tokens: `POST` makes one.
     package static let tokens = "/v1/tokens"
     /// Tokens for this API: `POST` makes one.

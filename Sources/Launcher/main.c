@@ -5,9 +5,10 @@
 //                   [--user-attributes] [--overlay LOWER UPPER WORK TARGET] [--inputs LOWERS UPPER WORK TARGET]
 //                   [--stack LOWERS TARGET]… [--own-stack LOWERS TARGET]… [--nodes DIR]
 //                   [--node PATH 'MODE MAJOR MINOR UID GID']… -- PROGRAM ARGS…
-//     magpie-launch [--nice] --here PROGRAM ARGS…
+//     magpie-launch [--nice] [--detach] --here PROGRAM ARGS…
 //
 // --nice lowers the program's CPU priority, for tasks that share the daemon's cgroup.
+// --detach returns at once, and leaves the program to the system's first process, which reaps it.
 // --own-users makes the caller, who may be an ordinary user, root of a user namespace first; --mappers
 // write maps with more than the caller's own user in them. --join enters the user namespace of a
 // process instead, if that has it still: containers of an earlier life are in there.
@@ -284,6 +285,11 @@ int main(int argc, char **argv) {
     if (index < argc && strcmp(argv[index], "--nice") == 0) {
         // Ten steps are a ninth of the daemon's weight.
         (void)!nice(10);
+        index++;
+    }
+    if (index < argc && strcmp(argv[index], "--detach") == 0) {
+        pid_t child = fork();
+        if (child != 0) return child < 0 ? fail("create", "a process") : 0;
         index++;
     }
     if (index + 1 < argc && strcmp(argv[index], "--here") == 0) {

@@ -63,6 +63,21 @@ package final class Transport: @unchecked Sendable {
         return client
     }
 
+    /// Has a handler answer the members that forward connections to tasks; after `serveBlobs`.
+    package func serveForwards(with handler: @escaping ForwardHandler) {
+        blobs?.server.serveForwards(with: handler)
+    }
+
+    /// Has a member connect to one of its tasks; the link lives on `loop`, and is the caller's to close.
+    ///
+    /// - Throws: `ForwardReply` if the member refuses, and `BlobTransferError`.
+    package func forward(
+        _ request: ForwardRequest, to address: PeerAddress, of node: NodeID, on loop: any EventLoop
+    ) async throws -> ForwardLink {
+        guard let blobs else { throw BlobTransferError.closed }
+        return try await blobs.client.forward(request, to: address, of: node, on: loop)
+    }
+
     /// Opens both sockets on one port; the hooks are called on the event loop.
     ///
     /// - Throws: `StartFailure` when the address can't be had; nothing stays open.

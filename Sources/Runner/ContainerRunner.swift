@@ -37,6 +37,7 @@ package final class ContainerRunner: @unchecked Sendable {
     private let logs: ContainerLogs
     private let rotator: LogRotator
     private let sessions: ExecSessions
+    private let ports: TaskPorts
     private let pool = DispatchQueue(label: "magpie.runner", attributes: .concurrent)
     private var timers: [any DispatchSourceTimer] = []
 
@@ -80,6 +81,7 @@ package final class ContainerRunner: @unchecked Sendable {
         rotator = LogRotator(configuration, packer: packer, life: life)
         logs = ContainerLogs(configuration, rotator: rotator, packer: packer, life: life)
         sessions = ExecSessions(runtime: runtime) { life($0).isRunning }
+        ports = TaskPorts(processes: processes)
         devices = DeviceClaims(runtime: runtime) { life($0).isOver }
         let tasks = TaskPool(configuration, cgroups: processes.cgroups)
         let watch = ResourceWatch(configuration, processes, tasks, unpacked)
@@ -277,6 +279,12 @@ package final class ContainerRunner: @unchecked Sendable {
         _ answer: @escaping @Sendable (ExecSessionReply) -> Void
     ) {
         sessions.call(id, key, command, answer)
+    }
+
+    /// Connects to a port on a running container's loopback; the socket is the caller's to close.
+    package func connect(to port: UInt16, in id: ContainerID) async throws(ForwardReply) -> Int32 {
+        guard table.life(of: id).isRunning else { throw .notRunning }
+        return try await ports.connect(to: port, in: paths(id))
     }
 
     /// Stores an ended container's log and outputs in the blob store; returns at once.

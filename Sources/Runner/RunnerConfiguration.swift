@@ -28,6 +28,8 @@ package struct RunnerConfiguration: Sendable {
     package var capabilitiesAllowed: [String] = []
     /// Whether tasks may have the node's own network.
     package var allowsHostNetwork = false
+    /// Whether tasks may have a network of their own with connections out.
+    package var allowsOutboundNetwork = false
     /// The CPU and memory that all tasks may use together; with `nil`, only the machine bounds these,
     /// the disk and the processes.
     package var capacity: Resources?

@@ -15,7 +15,7 @@ import Testing
         ("--gres gpu:a100:2", "use --gpus 2"), ("--gres=gpu", "use --gpus 1"),
         ("--gres lic:2", "use --resource"), ("--cpus-per-task 4", "use --cpus 4"),
         ("-c4", "use --cpus 4"), ("--job-name a", "use --name"), ("--rm", "omit it"),
-        ("--dependency=afterok:1", "--after-any"), ("-p 80:80", "--network host"),
+        ("--dependency=afterok:1", "--after-any"), ("--expose 80", "--publish"),
         ("--memroy 1G", "did you mean --memory?"), ("--cpu 2", "did you mean --cpus?"),
         ("--env_file a", "did you mean --env-file?"), ("--prio 1", "did you mean --priority?"),
         ("--bogus", "client run -- --bogus"), ("--=", "client run -- --="),

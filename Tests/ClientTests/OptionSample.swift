@@ -240,7 +240,7 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
         "items":{"type":"string"}},"max_attempts":{"type":"integer","minimum":1},\#
         "retain_seconds":{"type":"number","minimum":0},"user":{"type":"string"},\#
         "hostname":{"type":"string","maxLength":64},"stop_signal":{"type":"string"},\#
-        "network":{"type":"string","enum":["none","host"]},"tmpfs":{"type":"array",\#
+        "network":{"type":"string","enum":["none","outbound","host"]},"tmpfs":{"type":"array",\#
         "items":{"type":"string"}},"read_only":{"type":"boolean"},\#
         "cap_add":{"type":"array","items":{"type":"string"}},\#
         "cap_drop":{"type":"array","items":{"type":"string"}},\#

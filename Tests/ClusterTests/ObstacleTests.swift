@@ -42,6 +42,9 @@ import Testing
             reason: "host networking", remedy: "with --allow-host-network",
             ask: { $0.options.network = .host }, allow: { $0.allowsHostNetwork = true }),
         Row(
+            reason: "outbound networking", remedy: "with --allow-outbound-network",
+            ask: { $0.options.network = .outbound }, allow: { $0.allowsOutboundNetwork = true }),
+        Row(
             reason: "project quotas", remedy: "prjquota", ask: { $0.options.diskBytes = 1 << 20 },
             allow: { $0.limitsDisk = true }),
         Row(

@@ -31,6 +31,10 @@ import Testing
             name: "network", ask: { $0.options.network = .host },
             allow: { $0.allowsHostNetwork = true }, word: "--allow-host-network"),
         Wish(
+            name: "outbound network", ask: { $0.options.network = .outbound },
+            allow: { $0.allowsOutboundNetwork = true }, deny: { $0.allowsHostNetwork = true },
+            word: "--allow-outbound-network"),
+        Wish(
             name: "root file system", ask: { $0.rootfs = .directory("/srv/root") },
             allow: { $0.volumesAllowed = ["/srv"] }, word: "--allow-volume"),
         Wish(

@@ -62,7 +62,7 @@ import Testing
         "entrypoint":% | null | []
         "image":"a","entrypoint":% | [] [""] | "x"
         "stop_signal":% | "1" "64" "sigint" "RTMIN+30" | "0" "65" "FOO" "RTMAX-31" 9
-        "userns":true,"network":% | "none" | "host" "bridge"
+        "userns":true,"network":% | "none" "outbound" | "host" "bridge"
         "tmpfs":% | ["/a"] ["/process:size=4k"] [<64,"/a">] | ["/"] ["a"] ["/proc/a"] ["/a/.."] ["/a:ro"] [<65,"/a">]
         "cap_add":% | ["all","Cap_Net_Raw"] | ["FOO"]
         "ulimits":% | ["nofile=1:unlimited"] ["core=-1"] | ["foo=1"] ["core"] ["core=1:2:3"] ["core=-2"]

@@ -5,7 +5,9 @@ import Testing
 @testable import Daemon
 
 @Suite struct StartArgumentsTests {
-    private static let flags = ["api-insecure-loopback", "allow-host-network", "no-tasks"]
+    private static let flags = [
+        "api-insecure-loopback", "allow-host-network", "allow-outbound-network", "no-tasks",
+    ]
     private static let options = DaemonOptionTable.flags.map(\.name)
 
     private func parse(_ words: [String]) throws -> StartArguments? {

@@ -52,11 +52,11 @@ enum Program {
 extension Program {
     /// Runs the client, and calls back for each line that it prints, with its process ID.
     static func watchClient(
-        _ arguments: [String], of node: TestNode, errors: URL,
+        _ arguments: [String], of node: TestNode, environment: [String: String] = [:], errors: URL,
         onLine: @escaping @Sendable (String, pid_t) async throws -> Void
     ) async throws -> ProgramResult {
         let overrides = Dictionary(
-            uniqueKeysWithValues: node.environment.map {
+            uniqueKeysWithValues: node.environment.merging(environment) { $1 }.map {
                 (Environment.Key(stringLiteral: $0), Optional($1))
             })
         let file = try FileDescriptor.open(

@@ -30,6 +30,9 @@ struct Recording {
             BirthDot(origin: BootID(5), sequence: 1).encoded
                 + WallTime(milliseconds: 1).encoded + spec)
         if let name = ImageName("busybox:1.36") { samples.insert(name.encoded) }
+        let task = TaskID(Wide128(high: 1, low: 2))
+        let container = ContainerID(task: task, token: FencingToken(generation: 1, index: 7))
+        samples.insert(ForwardRequest(container: container, port: 8_888).encoded)
         samples.insert([0, 0, 0, 1, 7, 0, 0, 0, 2, 1, 2])
         for text in Recording.texts { samples.insert(Array(text.utf8)) }
         let tokens = samples.compactMap { try? JoinToken(decoding: $0) }

@@ -17,6 +17,13 @@ int magpie_pipe(int ends[2]);
 /// Has the calling thread, and what it starts from now on, live in a network namespace; 0, or -1 and errno.
 int magpie_enter_network(int descriptor);
 
+/// Makes a TCP socket that does not block in a network namespace, or in the caller's if that is negative;
+/// -1 and errno on failure.
+int magpie_socket_in(int network_namespace, int family);
+
+/// Makes a range of IPv4 addresses unreachable in the network namespace of a socket; 0, or -1 and errno.
+int magpie_add_unreachable_route(int socket, uint32_t address, uint32_t mask);
+
 /// Connects to a SOCK_SEQPACKET socket, with a bound in seconds on every send and receive; -1 and
 /// errno on failure.
 int magpie_connect(const char *path, int timeout);

@@ -50,8 +50,7 @@ struct UnknownOption {
         "a task's output is kept; read it with: client logs ID": ["--output", "-o", "--error"],
         "a task is one container on one node; use --cpus for more cores, or --array for more tasks":
             ["--ntasks", "-n", "--nodes", "--ntasks-per-node"],
-        "ports are not mapped; use --network host": ["--publish", "-P", "--expose"],
-        "for a port use --network host, and for a partition --constraint KEY=VALUE": ["-p"],
+        "name each port with --publish [LOCAL:]PORT, or use: client forward": ["-P", "--expose"],
         "add single capabilities with --cap-add": ["--privileged"],
         "ask for devices with --gpus or --resource": ["--device"],
     ]

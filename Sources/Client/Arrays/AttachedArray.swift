@@ -69,6 +69,7 @@ final class AttachedArray {
         interrupts.stop()
         reportFiles(of: ended)
         let code = Attachment.Ending(hasGap: output.printer.hasGap).code(of: ended)
+        await NetworkHint.show(for: ended, connection)
         if code == 0, LiveLine.isAvailable, let progress = ended.array {
             let time = ended.runTime(at: .now).map { " in \(DurationText.precise($0))" } ?? ""
             Output.error("client: \(ArrayText.counts(progress))\(time)")

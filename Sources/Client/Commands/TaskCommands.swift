@@ -203,7 +203,10 @@ struct WaitCommand: AsyncParsableCommand {
                 let end = try await ends.end(of: task)
                 Output.line(tasks.count > 1 ? "\(task) \(end.state)" : end.state)
                 let own = TaskWaiter.code(of: end, name: tasks.count > 1 ? task : nil)
-                if code == 0 { code = own }
+                if code == 0 {
+                    code = own
+                    await NetworkHint.show(for: end, connection)
+                }
             }
             throw ExitCode(code)
         }

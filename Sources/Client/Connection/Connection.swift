@@ -267,6 +267,50 @@ struct Connection: Sendable {
         return try await exchange(request, by: http, timeout: TimeAmount(silenceMax))
     }
 
+    /// Joins a local connection, which lives on `loop`, to a port of a task.
+    func forward(_ local: SpliceEnd, on loop: any EventLoop, to port: UInt16, of task: String)
+        async throws
+    {
+        var request = HTTPRequestHead(
+            version: .http1_1, method: .POST, uri: APIPaths.forward(task, port: port))
+        request.headers.add(name: "host", value: name.hasPrefix("unix:") ? "localhost" : name)
+        request.headers.add(name: "content-length", value: "0")
+        if let authorization { request.headers.add(name: "authorization", value: authorization) }
+        var opened: (any NIOCore.Channel)?
+        do {
+            let channel = try await connect(on: loop)
+            opened = channel
+            try await loop.flatSubmit { [request] in
+                ForwardUpgrade.begin(request, on: channel, joining: local)
+            }.get()
+        } catch {
+            opened?.close(promise: nil)
+            guard let refused = error as? ForwardUpgrade.Refused else {
+                throw Unreachable(node: name, error)
+            }
+            throw refusal(refused.status, refused.body)
+        }
+    }
+
+    /// Opens a connection of its own to the node, inside TLS if the login has that.
+    private func connect(on loop: any EventLoop) async throws -> any NIOCore.Channel {
+        let bootstrap = ClientBootstrap(group: loop).connectTimeout(HTTPClients.connectWaitMax)
+        guard !name.hasPrefix("unix:") else {
+            return try await bootstrap.connect(unixDomainSocketPath: String(name.dropFirst(5)))
+                .get()
+        }
+        let (host, port) = try Connection.hostAndPort(of: name)
+        guard let trust else { return try await bootstrap.connect(host: host, port: port).get() }
+        let context = try HTTPClients.tlsContext(for: name, trust)
+        let isAddress = (try? SocketAddress(ipAddress: host, port: port)) != nil
+        return try await bootstrap.channelInitializer { channel in
+            loop.makeCompletedFuture {
+                try channel.pipeline.syncOperations.addHandler(
+                    NIOSSLClientHandler(context: context, serverHostname: isAddress ? nil : host))
+            }
+        }.connect(host: host, port: port).get()
+    }
+
     /// Whether an error is that of a node that may be back soon, for one that restarts.
     static func isAway(_ error: any Error) -> Bool {
         error is Unreachable || (error as? ServerError)?.code == "unavailable"
@@ -328,15 +372,18 @@ struct Connection: Sendable {
         let response = try await exchange(request, by: http, timeout: timeout)
         guard (200..<300).contains(response.status.code) else {
             let bytes = (try? await response.body.collect(upTo: 1 << 20)) ?? ByteBuffer()
-            let error = try? JSONDecoder().decode(
-                ErrorBody.self, from: Data(bytes.readableBytesView))
-            throw ServerError(
-                status: Int(response.status.code), code: error?.error.code ?? "unknown",
-                message: error?.error.message
-                    ?? "\(name) responded with \(response.status); it is not a Magpie node, or it "
-                    + "runs a different version", subcode: error?.error.subcode)
+            throw refusal(response.status, bytes)
         }
         return response
+    }
+
+    private func refusal(_ status: HTTPResponseStatus, _ body: ByteBuffer) -> ServerError {
+        let error = try? JSONDecoder().decode(ErrorBody.self, from: Data(body.readableBytesView))
+        return ServerError(
+            status: Int(status.code), code: error?.error.code ?? "unknown",
+            message: error?.error.message
+                ?? "\(name) responded with \(status); it is not a Magpie node, or it runs a "
+                + "different version", subcode: error?.error.subcode)
     }
 }
 

@@ -19,6 +19,10 @@ enum HTTPClients {
     }
 
     private static let made = Mutex<[Kind: HTTPClient]>([:])
+    private static let tlsContexts = Mutex<[String: NIOSSLContext]>([:])
+
+    /// How long a node may take to accept a connection.
+    static let connectWaitMax: TimeAmount = .seconds(5)
 
     /// The client for a node that shows the right certificate, or for one that is on this machine, where no
     /// trust is needed; the same one each time.
@@ -62,14 +66,22 @@ enum HTTPClients {
     private static var usual: HTTPClient.Configuration {
         var configuration = HTTPClient.Configuration()
         configuration.connectionPool.retryConnectionEstablishment = false
-        configuration.timeout.connect = .seconds(5)
+        configuration.timeout.connect = connectWaitMax
         // A node sends nobody elsewhere, least of all with a token.
         configuration.redirectConfiguration = .disallow
         return configuration
     }
 
-    /// How a node on another machine is spoken to.
-    static func configuration(_ trust: Login.Trust) throws -> HTTPClient.Configuration {
+    /// The same trust for connections that are made without a client; the same context each time.
+    static func tlsContext(for node: String, _ trust: Login.Trust) throws -> NIOSSLContext {
+        try tlsContexts.withLock { contexts in
+            let context = try contexts[node] ?? NIOSSLContext(configuration: tls(trust))
+            contexts[node] = context
+            return context
+        }
+    }
+
+    private static func tls(_ trust: Login.Trust) throws -> TLSConfiguration {
         var tls = TLSConfiguration.makeClientConfiguration()
         tls.minimumTLSVersion = .tlsv13
         switch trust {
@@ -81,8 +93,13 @@ enum HTTPClients {
             tls.certificateVerification = .fullVerification
             tls.trustRoots = try file.map(authorities) ?? .default
         }
+        return tls
+    }
+
+    /// How a node on another machine is spoken to.
+    static func configuration(_ trust: Login.Trust) throws -> HTTPClient.Configuration {
         var configuration = usual
-        configuration.tlsConfiguration = tls
+        configuration.tlsConfiguration = try tls(trust)
         configuration.httpVersion = .http1Only
         configuration.http1_1ConnectionDebugInitializer = { channel in
             .andAllSucceed(

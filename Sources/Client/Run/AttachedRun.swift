@@ -43,6 +43,7 @@ struct AttachedRun {
         guard let ended = ending.task else { return }
         let code = ending.code(of: ended)
         if let cause = submission.explanation(for: ended) { Output.error("client: \(cause)") }
+        await NetworkHint.show(for: ended, connection)
         await waitForSecondCopy(of: ended)
         throw ExitCode(code == 0 ? fileCode ?? 0 : code)
     }

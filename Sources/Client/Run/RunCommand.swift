@@ -41,6 +41,7 @@ struct RunCommand: AsyncParsableCommand {
               client run -d --name build --here --cpus 2 --memory 1G make -j2
               client run -d --at 22:00 ./backup.sh
               client run -it --image alpine sh
+              client run --here -p 8888 jupyter lab
               client run --array 1-1000 ./sim.sh
               find . -name '*.wav' | client run --here --each-line - ./encode {}
               client run --upload-from "$id" --download report.pdf ./report.py
@@ -49,6 +50,12 @@ struct RunCommand: AsyncParsableCommand {
     @OptionGroup var common: CommonOptions
     @Flag(name: [.customShort("d"), .long], help: "Print the task ID and exit without waiting.")
     var detach = false
+    @Option(
+        name: [.customShort("p"), .long],
+        help: ArgumentHelp(
+            "Forward a port on this machine's loopback address to the task, as 'client forward' "
+                + "does. Repeatable.", valueName: "[local:]port"))
+    var publish: [String] = []
     @Option(
         help: ArgumentHelp(
             "Write the task ID to this file as soon as the task is accepted.", valueName: "file"))
@@ -78,6 +85,8 @@ struct RunCommand: AsyncParsableCommand {
             let spec = try spec()
             let terminal = try terminal()
             let idFile = try idFile.map(IDFile.init)
+            let ports = try await PublishedPorts(
+                publish, isDetached: detach, isArray: array.isGiven, connection)
             // Before signals are caught: Ctrl-C ends the client, and with it the pull or the upload.
             var (id, submission) = try await prepare(spec, connection)
             let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
@@ -98,11 +107,12 @@ struct RunCommand: AsyncParsableCommand {
                 return try await AttachedArray(reply.task, submission, interrupts, connection)
                     .run(isTagged: array.tag, keepsOrder: array.keepOrder)
             }
-            try await AttachedRun(
+            let run = AttachedRun(
                 connection: connection, task: reply.task, submission: submission,
                 interrupts: interrupts, terminal: terminal,
-                typing: try beginTyping(to: id, connection, terminal)
-            ).run()
+                typing: try beginTyping(to: id, connection, terminal))
+            guard let ports else { return try await run.run() }
+            try await ports.forward(to: reply.task, during: run.run)
         }
     }
 

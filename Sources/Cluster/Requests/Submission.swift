@@ -138,6 +138,7 @@ extension TaskSpec {
         guard !isPreemptible else { return .release3 }
         let takesCheckpoint = dependencies.contains { $0.upload != nil && $0.condition != .success }
         guard checkpoint == nil, !takesCheckpoint else { return .release3 }
+        guard options.network != .outbound else { return .release3 }
         guard scheduleRole == nil, notBefore == nil else { return .schedules }
         guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
         return files == nil ? .initial : .files

@@ -112,6 +112,9 @@ struct Eligibility: Sendable {
         if options.network == .host, !abilities.has(.allowsHostNetwork) {
             reasons.append(.hostNetworkForbidden)
         }
+        if options.network == .outbound, !abilities.has(.allowsOutboundNetwork) {
+            reasons.append(.outboundNetworkForbidden)
+        }
         if options.diskBytes != nil, !options.isBestEffort, !abilities.has(.limitsDisk) {
             reasons.append(.noDiskQuotas)
         }

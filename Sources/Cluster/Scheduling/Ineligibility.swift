@@ -32,6 +32,8 @@ enum Ineligibility: Hashable, Sendable {
     case capabilityForbidden(String)
     /// The task wants the host's network, which is not allowed.
     case hostNetworkForbidden
+    /// The task wants connections out, which are not allowed.
+    case outboundNetworkForbidden
     /// The task names a disk limit, and the node can't enforce it.
     case noDiskQuotas
     /// The task wants a private user namespace, and the node has no UIDs to map into it.
@@ -80,6 +82,8 @@ extension Ineligibility: CustomStringConvertible {
         case .noResourceLimits: "can't limit memory, CPU or processes: it is rootless"
         case .capabilityForbidden(let name): "does not allow the capability \(name) (--allow-cap)"
         case .hostNetworkForbidden: "does not allow host networking (--allow-host-network)"
+        case .outboundNetworkForbidden:
+            "does not allow outbound networking (--allow-outbound-network)"
         case .noDiskQuotas: "can't limit disk usage: its data directory has no project quotas"
         case .noUserNamespaces: "can't create a private user namespace (--userns): it is rootless"
         case .noSubordinateUsers:
@@ -117,6 +121,7 @@ extension Ineligibility {
             "submit the task with --best-effort to run it without limits (or \(asRoot))"
         case .capabilityForbidden(let name): restart(with: "--allow-cap", name)
         case .hostNetworkForbidden: "restart \(node) with --allow-host-network"
+        case .outboundNetworkForbidden: "restart \(node) with --allow-outbound-network"
         case .noDiskQuotas:
             "submit the task with --best-effort to run it without a disk limit (or add a node that "
                 + "runs as root, with its data directory on a file system mounted with prjquota)"

@@ -16,6 +16,7 @@ struct NodeAbilities: Sendable {
         static let allowsHostNetwork = Flags(rawValue: 1 << 3)
         static let hasOtherUsers = Flags(rawValue: 1 << 4)
         static let hasUsersToGive = Flags(rawValue: 1 << 5)
+        static let allowsOutboundNetwork = Flags(rawValue: 1 << 6)
     }
 
     private enum Grants {
@@ -38,6 +39,7 @@ struct NodeAbilities: Sendable {
             (.limitsResources, configuration.limitsResources),
             (.limitsDisk, configuration.limitsDisk),
             (.allowsHostNetwork, configuration.allowsHostNetwork),
+            (.allowsOutboundNetwork, configuration.allowsOutboundNetwork),
             (.hasOtherUsers, configuration.hasOtherUsers),
             (.hasUsersToGive, configuration.hasUsersToGive),
         ]

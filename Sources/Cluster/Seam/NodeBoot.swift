@@ -94,6 +94,10 @@ package struct NodeConfiguration: Sendable {
     package var capabilitiesAllowed: [String] = []
     /// Whether tasks may have the node's own network.
     package var allowsHostNetwork: Bool = false
+    /// Whether tasks may have a network of their own with connections out.
+    package var allowsOutboundNetwork: Bool = false
+    /// The network of tasks that are submitted through this node and name none.
+    package var defaultNetwork = NetworkMode.none
     /// Whether the node can limit what tasks write to disk.
     package var limitsDisk: Bool = false
     /// Whether the node can limit memory, processors and processes of tasks.

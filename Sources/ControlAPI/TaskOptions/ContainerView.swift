@@ -12,7 +12,7 @@ package struct ContainerView: Hashable, Sendable {
     package var entrypoint: [String]?
     /// The stop signal, by name or number.
     package var stopSignal: String?
-    /// `none` or `host`.
+    /// `none`, `outbound` or `host`.
     package var network: String?
     /// `PATH[:size=SIZE]`.
     package var tmpfs: [String]?
@@ -54,9 +54,10 @@ package struct ContainerView: Hashable, Sendable {
         TaskOption(
             "network", .init("network", value: "mode"),
             view: \.container.network, spec: \.options.network,
-            type: .choice([("none", NetworkMode.none), ("host", .host)]),
-            help: "Network mode: none (loopback only), or host if the node allows it "
-                + "(default: none)."),
+            type: .choice([("none", NetworkMode.none), ("outbound", .outbound), ("host", .host)]),
+            help: "Network mode: none (loopback only), outbound (connections out and DNS) or host. "
+                + "The node must allow the last two (default: none, or the node's --default-network)."
+        ),
         TaskOption(
             "tmpfs", .init("tmpfs", value: "mount"),
             view: \.container.tmpfs, spec: \.options.tmpfs, type: .tmpfs,

@@ -65,7 +65,7 @@ extension SpecView {
                 field: "software",
                 "cannot be combined with files.program, which may run without /work; omit that")
         }
-        if spec.options.hasUserNamespace, spec.options.network != .none {
+        if spec.options.hasUserNamespace, spec.options.network == .host {
             throw InvalidInput(
                 field: "userns",
                 "a private user namespace cannot be combined with the host network; omit one of them"

@@ -307,6 +307,8 @@ package struct ErrorBody: Codable, Hashable, Sendable {
     package static let unknownPath = "unknown_path"
     /// The subcode for a task that takes no input, or takes none any more.
     package static let noInput = "no_input"
+    /// The subcode for a port on which no program of the task listens.
+    package static let notListening = "not_listening"
 
     /// Code and message.
     package var error: Content

@@ -7,6 +7,7 @@ struct APIControllers: Sendable {
     let tasks: TaskController
     let submissions: SubmissionController
     let exec: ExecController
+    let forwards: ForwardController
     let logs: LogController
     let chunks: ChunkController
     let events: EventController
@@ -34,6 +35,7 @@ struct APIControllers: Sendable {
         tasks = TaskController(driver, finder, trees, scanner, replies)
         submissions = SubmissionController(driver, finder, rules, trees)
         exec = ExecController(driver, finder)
+        forwards = ForwardController(driver, finder)
         logs = LogController(driver, finder)
         chunks = ChunkController(driver, finder)
         events = EventController(driver, finder)

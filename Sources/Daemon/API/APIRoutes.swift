@@ -50,6 +50,7 @@ extension APIRoute {
         APIRoute(.post, task + "/retry", .changeOwnTask) { $0.submissions.retry },
         APIRoute(.post, task + "/exec", .changeOwnTask) { $0.exec.exec },
         APIRoute(.post, task + "/attach", .changeOwnTask) { $0.exec.attach },
+        APIRoute(.post, task + "/forward", .changeOwnTask) { $0.forwards.forward },
         APIRoute(.post, APIPaths.call("{id}") + "/input", .ownSession) { $0.exec.input },
         APIRoute(.post, APIPaths.call("{id}") + "/resize", .ownSession) { $0.exec.resize },
         APIRoute(.post, task + "/signal", .changeOwnTask) { $0.exec.signal },

@@ -12,6 +12,25 @@ struct SubmissionRules: Sendable {
         (self.driver, self.finder, self.files) = (driver, finder, files)
     }
 
+    /// Reads a new task or schedule; one that names no network gets this node's default.
+    ///
+    /// While a member is too old for that, it gets none and a notice: an upgrade must not stop all work.
+    func spec(of view: SpecView) async throws -> (spec: TaskSpec, notices: [String]) {
+        var spec = try view.spec()
+        guard view.container.network == nil else { return (spec, []) }
+        let (network, isKnown) = try await driver.read {
+            ($0.configuration.defaultNetwork, $0.takesOutboundTasks)
+        }
+        guard network == .none || isKnown else {
+            let notice =
+                "the task has no network: --default-network outbound takes effect once every node "
+                + "is upgraded"
+            return (spec, [notice])
+        }
+        spec.options.network = network
+        return (spec, [])
+    }
+
     /// Applies the rules for every submission, retry and schedule, and returns the spec to store.
     ///
     /// The retry of a task that ran as a Unix user keeps that account, for every caller.

@@ -10,8 +10,8 @@ struct DoctorCommand: AsyncParsableCommand {
         abstract: "Check whether this machine can run tasks.",
         discussion: """
             Reports missing prerequisites and any limits that this machine cannot enforce. It also \
-            starts a real container and verifies that its read-only mounts are read-only, and \
-            lists the GPUs and other devices in the CDI specs.
+            starts a real container and verifies that its read-only mounts are read-only, checks \
+            whether --network outbound works, and lists the GPUs and other devices in the CDI specs.
 
             Exits with 0 if tasks can run here, and with 1 otherwise.
 
@@ -40,6 +40,7 @@ struct DoctorCommand: AsyncParsableCommand {
 
     /// Set in the child process that runs the container.
     @Option(help: .private) var trialFolder: String?
+    @Flag(help: .private) var trialOutbound = false
 
     func run() async throws {
         if let trialFolder { return try await runContainer(in: trialFolder) }
@@ -50,12 +51,18 @@ struct DoctorCommand: AsyncParsableCommand {
             inherited.merging(ProcessInfo.processInfo.environment) { $1 })
         var findings = Doctor.examine(Doctor.machine(for: directory))
         findings += try deviceFindings(variables)
+        let runtime = runtime ?? variables["runtime"]?.last
         if !findings.contains(where: { $0.level == .error }) {
-            findings.append(
-                Doctor.tryContainer(for: directory, runtime: runtime ?? variables["runtime"]?.last)
-                {
-                    ["doctor", "--trial-folder", $0]
-                })
+            let container = Doctor.tryContainer(for: directory, runtime: runtime) {
+                ["doctor", "--trial-folder", $0]
+            }
+            if container.level == .ok {
+                findings.append(
+                    Doctor.tryOutboundNetwork(for: directory, runtime: runtime) {
+                        ["doctor", "--trial-outbound", "--trial-folder", $0]
+                    })
+            }
+            findings.append(container)
         }
         print(try DoctorCommand.report(findings, as: output))
         if findings.contains(where: { $0.level == .error }) { throw ExitCode(1) }
@@ -73,7 +80,9 @@ struct DoctorCommand: AsyncParsableCommand {
         do {
             umask(0o022)
             try RootlessUser.enter(for: folder, arguments: Array(CommandLine.arguments.dropFirst()))
-            print(try await Doctor.runContainer(in: folder, runtime: runtime))
+            print(
+                try await Doctor.runContainer(
+                    in: folder, runtime: runtime, isOutbound: trialOutbound))
         } catch {
             print(error)
             throw ExitCode(1)

@@ -23,6 +23,8 @@ final class NodeDriver: @unchecked Sendable {
     let images: ImageService
     /// This node's blobs, and those of its peers.
     let blobs: BlobService
+    /// Connections that are forwarded to tasks.
+    let forwards: ForwardService
     let queueHistory = QueueHistory()
     let dataDirectory: String
     let logger: Logger
@@ -57,6 +59,7 @@ final class NodeDriver: @unchecked Sendable {
         self.images = ImageService(store: images)
         blobs = BlobService(
             images: self.images, runner: runner, transport: transport, logger: logger)
+        forwards = ForwardService(runner: runner, transport: transport)
         hostRoot = HostRootView { try? runner?.prepareHostRoot() }
         changes = ChangeFeed(loop: loop)
         journal = NodeJournal(logger: backgroundLog.wrapping(logger))

@@ -179,6 +179,9 @@ enum Daemon {
     private static func makeRunner(
         _ settings: DaemonSettings, _ images: ImageStore, _ devices: DeviceInventory
     ) throws -> ContainerRunner {
+        if settings.allowsOutboundNetwork, let obstacle = OutboundNetwork.obstacle {
+            throw StartFailure("--allow-outbound-network: \(obstacle)")
+        }
         do {
             var configuration = try RunnerConfiguration(
                 dataDirectory: settings.dataDirectory, nodeName: settings.name,
@@ -190,6 +193,7 @@ enum Daemon {
             configuration.unpackedSizeBytesMax = settings.unpackedSizeBytesMax
             configuration.capabilitiesAllowed = settings.capabilitiesAllowed
             configuration.allowsHostNetwork = settings.allowsHostNetwork
+            configuration.allowsOutboundNetwork = settings.allowsOutboundNetwork
             return try ContainerRunner(configuration: configuration, images: images)
         } catch {
             throw StartFailure(error.description)
@@ -286,6 +290,8 @@ enum Daemon {
         configuration.volumesAllowed = settings.volumesAllowed
         configuration.capabilitiesAllowed = settings.capabilitiesAllowed
         configuration.allowsHostNetwork = settings.allowsHostNetwork
+        configuration.allowsOutboundNetwork = settings.allowsOutboundNetwork
+        configuration.defaultNetwork = settings.defaultNetwork
         configuration.limitsDisk = runner?.limitsDisk ?? false
         configuration.limitsResources = runner?.limitsResources ?? true
         configuration.hasOtherUsers = runner?.rootlessUser?.hasOtherUsers ?? true

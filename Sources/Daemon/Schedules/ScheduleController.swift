@@ -88,7 +88,8 @@ struct ScheduleController: Sendable {
         let body: AddScheduleRequest = try await context.decode()
         let times = try body.schedule()
         let (expression, zone) = try read(times)
-        var spec = try await rules.authorized(try body.spec.spec(), for: context.caller)
+        let (requested, defaults) = try await rules.spec(of: body.spec)
+        var spec = try await rules.authorized(requested, for: context.caller)
         spec.schedule = times
         let add = ScheduleRequest.add(
             spec, id: try await rules.chosenID(body.id, by: context.caller),
@@ -101,6 +102,7 @@ struct ScheduleController: Sendable {
         var notices = try await driver.read {
             Receipt(for: id, copies: copies, ack: body.ack, on: $0).notices
         }
+        notices += defaults
         let repeats = try await driver.read { $0.spec(of: id)?.schedule?.repeatsAfter != nil }
         if expression.isWildcard, !repeats,
             Timetable(expression, in: zone, repeatsAfter: nil)

@@ -166,6 +166,22 @@ struct DaemonOptionTable {
     let allowsHostNetwork = DaemonOption(
         toggle: "allow-host-network", help: "Allow tasks to use the host's network.")
 
+    let allowsOutboundNetwork = DaemonOption(
+        toggle: "allow-outbound-network",
+        help: "Allow tasks to use --network outbound. Needs slirp4netns.")
+
+    let defaultNetwork = DaemonOption<NetworkMode>(
+        "default-network", value: "mode", completion: .list(["none", "outbound"]), default: .none,
+        help: """
+            Network of tasks that are submitted through this node without --network: none or \
+            outbound (default: none). Use the same on all nodes.
+            """
+    ) {
+        try valid(
+            ["none": NetworkMode.none, "outbound": .outbound][$0], else: "expected none or outbound"
+        )
+    }
+
     let runtime = DaemonOption(
         "runtime", value: "program",
         help: "OCI runtime (default: crun, else runc).")

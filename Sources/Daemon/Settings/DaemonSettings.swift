@@ -30,6 +30,8 @@ struct DaemonSettings {
     var volumesAllowed: [String]
     var capabilitiesAllowed: [String]
     var allowsHostNetwork: Bool
+    var allowsOutboundNetwork: Bool
+    var defaultNetwork: NetworkMode
     var runtime: String?
     /// How long finished tasks are kept, however many there are; `nil` for the default limits.
     var retention: Duration?
@@ -94,6 +96,13 @@ struct DaemonSettings {
         logLevel = try read(\.logLevel)
         logOutput = LogOutput(format: try read(\.logFormat), node: name)
         takesTasks = try !read(\.takesNoTasks)
+        allowsOutboundNetwork = try read(\.allowsOutboundNetwork)
+        defaultNetwork = try read(\.defaultNetwork)
+        guard defaultNetwork == .none || allowsOutboundNetwork || !takesTasks else {
+            throw StartFailure(
+                "--default-network outbound: this node would not run such tasks; add "
+                    + "--allow-outbound-network")
+        }
         userSocket = try UserSocket(
             group: read(\.userGroup), path: read(\.userSocket), takesTasks: takesTasks)
         retention = try read(\.retention)

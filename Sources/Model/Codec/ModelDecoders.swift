@@ -10,6 +10,7 @@ package enum ModelDecoders {
         ByteDecoder(BirthDot.self),
         ByteDecoder(BlobReply.self),
         ByteDecoder(BlobRequest.self),
+        ByteDecoder(ForwardRequest.self),
         ByteDecoder(BootID.self),
         ByteDecoder(ExecSessionReply.self),
         ByteDecoder(ExecSessionCommand.self),

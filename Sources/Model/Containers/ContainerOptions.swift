@@ -56,6 +56,7 @@ package struct ContainerOptions: Hashable, Sendable {
         .optional(46, \.options.terminal, .codable),
         .flag(48, \.options.hasUserNamespace),
         .optional(52, \.options.entrypoint, .list(of: text, max: listCountMax)),
+        .flag(86, \.options.network, is: .outbound),
     ]
 
     private static let text = FieldFormat.text(max: textSizeBytesMax)
@@ -85,6 +86,8 @@ package enum NetworkMode: UInt8, Hashable, Sendable {
     case none = 0
     /// The node's, where its operator allows it.
     case host = 1
+    /// Its own, with connections out and DNS, where the operator allows it.
+    case outbound = 2
 }
 
 /// An empty file system in memory, gone with its task.

@@ -10,6 +10,8 @@ package final class BlobClient: Sendable {
     private let context: BlobContext
     private let pool: BlobConnectionPool
     private let slots: TransferSlots
+    /// Each is held for a second.
+    private let forwardTurns: TransferSlots
 
     init(context: BlobContext) {
         self.context = context
@@ -17,6 +19,9 @@ package final class BlobClient: Sendable {
         slots = TransferSlots(
             count: context.limits.transfersMax, waitersMax: context.limits.waitingMax,
             refusal: BlobTransferError("this node has too many transfers", isBusy: true))
+        forwardTurns = TransferSlots(
+            count: context.limits.forwardsPerSecondMax, waitersMax: context.limits.waitingMax,
+            refusal: BlobTransferError("too many connections wait for their turn", isBusy: true))
     }
 
     /// Runs one transfer on a connection to a member, after waiting for its turn.
@@ -36,9 +41,31 @@ package final class BlobClient: Sendable {
                 return try await run(body, on: connection, socket, destination)
             } catch let error as BlobTransferError where !connection.hasHeard && error == .closed {}
         }
-        let socket = try await connect(to: destination)
+        let socket = try await connect(to: destination, on: BlobContext.loops.next())
         let connection = BlobConnection(socket, limits: context.limits)
         return try await run(body, on: connection, socket, destination)
+    }
+
+    /// Has a member connect to one of its tasks, on a new connection that is the caller's to close.
+    ///
+    /// - Throws: `ForwardReply` if the member refuses, and `BlobTransferError`.
+    func forward(
+        _ request: ForwardRequest, to address: PeerAddress, of node: NodeID, on loop: any EventLoop
+    ) async throws -> ForwardLink {
+        let turn = try await forwardTurns.take()
+        loop.scheduleTask(in: .seconds(1)) { withExtendedLifetime(turn) {} }
+        let socket = try await connect(to: .init(address: address, node: node), on: loop)
+        do {
+            try await socket.write(ByteBuffer(bytes: request.encoded))
+            guard let reply = try await socket.read(1).first.flatMap(ForwardReply.init) else {
+                throw BlobTransferError("its reply is malformed")
+            }
+            guard reply == .connected else { throw reply }
+            return ForwardLink(socket: socket)
+        } catch {
+            socket.close()
+            throw error
+        }
     }
 
     func close() async { await pool.close() }
@@ -60,10 +87,10 @@ package final class BlobClient: Sendable {
 
     // MARK: Connecting
 
-    private func connect(to destination: BlobConnectionPool.Destination) async throws -> BlobSocket
-    {
+    private func connect(
+        to destination: BlobConnectionPool.Destination, on loop: any EventLoop
+    ) async throws -> BlobSocket {
         let identity = try await context.identity().get()
-        let loop = BlobContext.loops.next()
         let ready = loop.makePromise(of: BlobSocket.self)
         do {
             _ = try await context.bootstrap(on: loop).channelInitializer { [self] channel in

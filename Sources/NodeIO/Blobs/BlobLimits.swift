@@ -16,6 +16,10 @@ package struct BlobLimits: Sendable {
     package var pieceSizeBytesMax = 256 << 10
     /// The most bytes on their way to all peers together; pieces shrink to stay below it.
     package var sendingSizeBytesMax = 8 << 20
+    /// How many connections for forwarded ports are opened in a second.
+    ///
+    /// Half of the handshakes that a peer takes from one source, so that the lock can always reconnect.
+    package var forwardsPerSecondMax = 50
     /// How long a transfer may make no progress.
     package var stallTime: TimeAmount = .seconds(20)
     /// How long a connection is kept for reuse.

@@ -13,6 +13,9 @@ package protocol BlobProvider: Sendable {
     func verify(_ request: BlobRequest) async
 }
 
+/// Answers a peer's request for a forwarded connection, and returns when that has ended.
+package typealias ForwardHandler = @Sendable (ForwardRequest, ForwardLink) async -> Void
+
 /// An open blob.
 package struct BlobContent: Sendable {
     let sizeBytes: UInt64
@@ -40,10 +43,17 @@ final class BlobServer: Sendable {
     private let provider: any BlobProvider
     /// `nil` once the server is closed.
     private let peers = Mutex<[ObjectIdentifier: Peer]?>([:])
+    /// The connections that have become forwarded ones; their handler bounds them.
+    private let forwarded = Mutex<[ObjectIdentifier: BlobSocket]>([:])
+    private let forwardHandler = Mutex<ForwardHandler?>(nil)
 
     init(context: BlobContext, provider: any BlobProvider) {
         self.context = context
         self.provider = provider
+    }
+
+    func serveForwards(with handler: @escaping ForwardHandler) {
+        forwardHandler.withLock { $0 = handler }
     }
 
     // MARK: Connections
@@ -131,6 +141,7 @@ final class BlobServer: Sendable {
     /// Closes all connections, and takes no more.
     func close() {
         for peer in (peers.withLock { $0.take() } ?? [:]).values { peer.socket.close() }
+        for socket in forwarded.withLock({ Array($0.values) }) { socket.close() }
     }
 
     // MARK: Requests
@@ -141,6 +152,9 @@ final class BlobServer: Sendable {
         let patience = context.limits.idleTime + context.limits.stallTime
         while true {
             let bytes = try await socket.read(BlobRequest.sizeBytes, patience: patience)
+            if let request = try? ForwardRequest(decoding: bytes) {
+                return await forward(request, on: socket)
+            }
             guard let request = try? BlobRequest(decoding: bytes) else {
                 return context.refused(.badFrame)
             }
@@ -148,6 +162,15 @@ final class BlobServer: Sendable {
             try await answer(request, on: socket)
             peers.withLock { $0?[id]?.idleSince = .now() }
         }
+    }
+
+    private func forward(_ request: ForwardRequest, on socket: BlobSocket) async {
+        let id = ObjectIdentifier(socket)
+        forwarded.withLock { $0[id] = socket }
+        defer { forwarded.withLock { $0[id] = nil } }
+        // It is not among the peers if it was displaced, or the server is closed.
+        guard peers.withLock({ $0?.removeValue(forKey: id) }) != nil else { return }
+        await forwardHandler.withLock { $0 }?(request, ForwardLink(socket: socket))
     }
 
     private func answer(_ request: BlobRequest, on socket: BlobSocket) async throws {

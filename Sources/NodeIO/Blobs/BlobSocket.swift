@@ -6,6 +6,7 @@ import NIOCore
 /// stops being a member. Its state belongs to the channel's event loop.
 final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
+    typealias InboundOut = ByteBuffer
     typealias OutboundIn = ByteBuffer
 
     private struct Read {
@@ -25,6 +26,8 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
     /// When the task began to wait or last got a byte, and how long it waits; `nil` when it does not.
     private var wait: (since: NIODeadline, patience: TimeAmount)?
     private var failure: BlobTransferError?
+    /// Whether a handler behind this one takes the bytes, in the place of a task.
+    private var isPassingOn = false
 
     /// How much is read ahead of the task.
     private static let heldBytesMax = 256 << 10
@@ -78,7 +81,16 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
         channel.closeFuture.whenComplete { _ in timer.cancel() }
     }
 
+    /// Gives the next handler the bytes that no task has read, and all later ones.
+    func passOn(from context: ChannelHandlerContext) {
+        isPassingOn = true
+        while let buffer = received.popFirst() { context.fireChannelRead(wrapInboundOut(buffer)) }
+        heldBytes = 0
+        if isReadingPaused { channel.read() }
+    }
+
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard !isPassingOn else { return context.fireChannelRead(data) }
         guard failure == nil else { return }
         let buffer = unwrapInboundIn(data)
         received.append(buffer)

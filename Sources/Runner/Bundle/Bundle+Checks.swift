@@ -112,17 +112,22 @@ extension BundleWriter {
                 "capability \(forbidden[0]) is not allowed on this node; start the daemon with "
                     + "--allow-cap to allow it")
         }
-        guard options.network == .none || configuration.allowsHostNetwork else {
+        guard options.network != .host || configuration.allowsHostNetwork else {
             throw RunnerError(
                 "host networking is not allowed on this node; start the daemon with "
                     + "--allow-host-network to allow it")
+        }
+        guard options.network != .outbound || configuration.allowsOutboundNetwork else {
+            throw RunnerError(
+                "outbound networking is not allowed on this node; start the daemon with "
+                    + "--allow-outbound-network to allow it")
         }
         guard !options.hasUserNamespace || configuration.rootlessUser == nil else {
             throw RunnerError(
                 "--userns is not available on a rootless node, where root in a task already maps "
                     + "to the daemon's user; remove the option, or use a node that runs as root")
         }
-        guard !options.hasUserNamespace || options.network == .none else {
+        guard !options.hasUserNamespace || options.network != .host else {
             throw RunnerError(
                 "--userns cannot be combined with host networking; remove one of them")
         }

@@ -18,6 +18,12 @@ struct ContainerLauncher {
         var description: String { "the container runtime timed out after \(limit)" }
     }
 
+    /// The node could not give a container its network; another node may.
+    private struct NoNetwork: Error, CustomStringConvertible {
+        let cause: RunnerError
+        var description: String { "no outbound network: \(cause)" }
+    }
+
     /// The namespace is made by the guard, and known to a later daemon by a file.
     ///
     /// - Returns: It, the guard that it ends with, if any, and how often a guard was lost before.
@@ -39,7 +45,7 @@ struct ContainerLauncher {
     /// Writes the bundle, starts the monitor, which makes the container, and reads its one line of report.
     ///
     /// - Returns: The program's process.
-    /// - Throws: `ContainerFailure`; `Overdue` when the runtime hangs. Nothing of the container runs then.
+    /// - Throws: `ContainerFailure`; `Overdue` or `NoNetwork` when the node is at fault. Nothing of the container runs then.
     func launch(_ plan: ContainerPlan, _ paths: ContainerPaths, _ sandbox: Sandbox) throws -> pid_t?
     {
         try bundles.write(plan, in: sandbox, to: paths)
@@ -67,10 +73,12 @@ struct ContainerLauncher {
             try put(under: sandbox, paths)
             try checkReadOnlyMounts(of: pid, plan)
             openStreams(of: pid)
+            // The monitor keeps its end of the report's pipe until it exits.
+            if plan.spec.options.network == .outbound { try connect(paths, lifeline: reader) }
             return pid_t(exactly: pid)
         } catch {
             runtime.destroy(paths)
-            if error is ContainerFailure || error is Overdue { throw error }
+            if error is ContainerFailure || error is Overdue || error is NoNetwork { throw error }
             throw ContainerFailure("\(error)")
         }
     }
@@ -89,6 +97,18 @@ struct ContainerLauncher {
             // The monitor leads a group of its own, in which the runtime is, too.
             if let monitor = paths.monitor { kill(-monitor, SIGKILL) }
             throw Overdue(limit: configuration.makeTimeMax)
+        }
+    }
+
+    private func connect(_ paths: ContainerPaths, lifeline: Int32) throws {
+        guard let program = paths.program else {
+            throw RunnerError("the container exited while it was being created")
+        }
+        do {
+            try OutboundNetwork.attach(
+                to: program, lifeline: lifeline, paths, launcher: configuration.launcher)
+        } catch {
+            throw NoNetwork(cause: error)
         }
     }
 

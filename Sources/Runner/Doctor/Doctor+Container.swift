@@ -14,6 +14,18 @@ extension Doctor {
         echo '\(success)'
         """
 
+    /// The same for the outbound network.
+    private static let networkSuccess =
+        "a container got a default route, with link-local addresses blocked"
+
+    /// Reads the routing table, and sends nothing.
+    private static let networkScript = """
+        routes=$(cat /proc/net/route)
+        case $routes in *tap0?00000000*) ;; *) echo "a container has no default route"; exit 1;; esac
+        case $routes in *0000FEA9*) ;; *) echo "link-local addresses are not blocked"; exit 1;; esac
+        echo '\(networkSuccess)'
+        """
+
     /// How long the container may take.
     private static let trialTimeMax: Duration = .seconds(90)
 
@@ -27,8 +39,28 @@ extension Doctor {
     package static func tryContainer(
         for directory: String, runtime: String?, arguments: (_ folder: String) -> [String]
     ) -> Finding {
+        trial(of: "container", expecting: success, directory, runtime, arguments)
+    }
+
+    /// Does the same with a container that has an outbound network; tasks run without that, too.
+    package static func tryOutboundNetwork(
+        for directory: String, runtime: String?, arguments: (_ folder: String) -> [String]
+    ) -> Finding {
+        let subject = "outbound network"
+        var found =
+            OutboundNetwork.obstacle.map { Finding(subject: subject, level: .error, message: $0) }
+            ?? trial(of: subject, expecting: networkSuccess, directory, runtime, arguments)
+        guard found.level == .error else { return found }
+        (found.level, found.message) = (.warning, "not available: \(found.message)")
+        return found
+    }
+
+    private static func trial(
+        of subject: String, expecting success: String, _ directory: String, _ runtime: String?,
+        _ arguments: (_ folder: String) -> [String]
+    ) -> Finding {
         func finding(_ level: Level, _ message: String) -> Finding {
-            Finding(subject: "container", level: level, message: message)
+            Finding(subject: subject, level: level, message: message)
         }
         let temporary = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         guard let folder = makeFolder(in: existing(directory)) ?? makeFolder(in: temporary) else {
@@ -55,17 +87,21 @@ extension Doctor {
     ///
     /// - Returns: The container's output.
     /// - Throws: `RunnerError` that says why it did not run, or what it found.
-    package static func runContainer(in folder: String, runtime: String?) async throws -> String {
+    package static func runContainer(
+        in folder: String, runtime: String?, isOutbound: Bool = false
+    ) async throws -> String {
         let volume = "\(folder)/volume"
         try Files.makeDirectory(volume, mode: 0o755)
-        let configuration = try RunnerConfiguration(
+        var configuration = try RunnerConfiguration(
             dataDirectory: folder, nodeName: "doctor", runtime: runtime, volumesAllowed: [volume])
+        configuration.allowsOutboundNetwork = isOutbound
         let runner = try ContainerRunner(configuration: configuration)
         defer {
             runner.shutdown()
             runner.purge()
         }
-        var spec = TaskSpec(command: ["sh", "-c", script])
+        var spec = TaskSpec(command: ["sh", "-c", isOutbound ? networkScript : script])
+        if isOutbound { spec.options.network = .outbound }
         spec.unnamedLimits = .all
         spec.volumes = [VolumeMount(source: volume, target: "/mnt", isReadOnly: true)]
         var generator = SystemRandomNumberGenerator()

@@ -47,17 +47,25 @@ struct LayerFiles {
     }
 
     private var files: [(name: String, content: [UInt8]?)] {
-        let hasHostNetwork = plan.spec.options.network == .host
         let loopback = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n"
-        var hosts = hasHostNetwork ? Files.read("/etc/hosts") ?? [] : []
+        var hosts = plan.spec.options.network != .none ? Files.read("/etc/hosts") ?? [] : []
         if !hosts.isEmpty { hosts.append(UInt8(ascii: "\n")) }
         if !hosts.contains(Array("localhost".utf8)) { hosts += loopback.utf8 }
         hosts += "127.0.1.1\t\(plan.hostname)\n".utf8
         return [
             ("hosts", hosts), ("hostname", Array("\(plan.hostname)\n".utf8)),
-            ("resolv.conf", hasHostNetwork ? Files.read("/etc/resolv.conf") ?? [] : nil),
+            ("resolv.conf", resolverSettings),
             ("passwd", plan.account.passwd), ("group", plan.account.group),
         ]
+    }
+
+    private var resolverSettings: [UInt8]? {
+        let path = "/etc/resolv.conf"
+        return switch plan.spec.options.network {
+        case .none: nil
+        case .host: Files.read(path) ?? []
+        case .outbound: Array(OutboundNetwork.resolverSettings(from: Files.text(path) ?? "").utf8)
+        }
     }
 
     /// Makes a directory in the layer where the image's links lead, and returns its path on the host.

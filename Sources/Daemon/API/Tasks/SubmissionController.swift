@@ -23,9 +23,9 @@ struct SubmissionController: Sendable {
         let body: SubmitRequest = try await context.decode()
         var view = body.spec
         view.dependencies = try await resolvingParents(of: view.dependencies)
-        let spec = try view.spec()
+        let (spec, notices) = try await rules.spec(of: view)
         let id = try await rules.chosenID(body.id, by: context.caller)
-        return try await store(spec, id: id, ack: body.ack, notices: [], context)
+        return try await store(spec, id: id, ack: body.ack, notices: notices, context)
     }
 
     func retry(_ context: APIContext) async throws -> Response {

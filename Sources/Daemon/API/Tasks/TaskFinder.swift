@@ -10,7 +10,7 @@ enum TaskSubject: Sendable {
 
     /// What a client can do with a running container.
     enum ContainerUse: String {
-        case attach, exec, stats
+        case attach, exec, forward, stats
         case signal = "kill"
         case snapshot = "cp"
     }

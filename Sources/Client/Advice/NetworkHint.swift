@@ -1,0 +1,51 @@
+import ControlAPI
+import Foundation
+import NIOCore
+import NIOHTTP1
+
+/// Names `--network outbound` when a task without a network seems to have failed for lack of one.
+enum NetworkHint {
+    static let text =
+        "the task had no network, and its output shows a failed name lookup or connection; to give "
+        + "it one, add --network outbound"
+
+    /// What C libraries, curl, Python, Node.js, Java, Go, Rust and apt print, in lower case.
+    private static let signs = [
+        "failure in name resolution", "name or service not known", "could not resolve host",
+        "could not resolve proxy", "unable to resolve host", "failure resolving", "bad address '",
+        "failed to resolve '", "failed to lookup address", "dial tcp: lookup", "eai_again",
+        "getaddrinfo enotfound", "unknownhostexception", "socket.gaierror",
+        "urlopen error [errno -",
+        "network is unreachable", "network unreachable", "enetunreach", "couldn't connect to",
+        "could not connect to server",
+    ]
+    /// A line with one of these is about a server in the task itself.
+    private static let localNames = ["localhost", "//127.0.0.1", "to 127.0.0.1", "at \"127.0.0.1"]
+    /// How many of the last lines are looked at.
+    private static let lineCount = 30
+    /// How much of them is read, in bytes.
+    private static let sizeBytesMax = 256 << 10
+    /// How long the log may be silent; a hint is not worth a wait.
+    private static let logWaitMax: Duration = .seconds(2)
+
+    /// Whether output shows a failed name lookup, or a failed connection to another machine.
+    static func isSuggested(by output: String) -> Bool {
+        output.lowercased().split(whereSeparator: \.isNewline).contains { line in
+            signs.contains { line.contains($0) } && !localNames.contains { line.contains($0) }
+        }
+    }
+
+    /// Prints the hint if it applies to a task that has ended, or to an array's first failed member.
+    static func show(for task: TaskView, _ connection: Connection) async {
+        guard task.state == "failed", task.spec?.container.network == "none" else { return }
+        let member = task.array?.failedIndices.map { "_" + $0.prefix(while: \.isNumber) } ?? ""
+        var node = connection
+        node.silenceMax = logWaitMax
+        let path = "\(APIPaths.task(task.id + member))/logs?tail=\(lineCount)"
+        guard let body = try? await node.stream(path, accept: "application/octet-stream"),
+            let output = try? await body.collect(upTo: sizeBytesMax),
+            isSuggested(by: String(buffer: output))
+        else { return }
+        Output.error("client: \(text)")
+    }
+}

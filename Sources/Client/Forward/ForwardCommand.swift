@@ -1,0 +1,82 @@
+import ArgumentParser
+import ControlAPI
+import NIOHTTP1
+
+/// `client forward`: carries TCP connections from this machine's loopback to a task's.
+struct ForwardCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "forward", abstract: "Forward local ports to a task.",
+        discussion: """
+            Listens on this machine's loopback address, and carries each TCP connection to a \
+            program in the task that listens on 127.0.0.1, ::1 or all addresses. The task needs no \
+            network. Prints one URL for each port, and runs until the task ends or you press Ctrl-C.
+
+            Connections wait while the task is queued. If the task moves to another node, new \
+            connections go there.
+
+            Examples:
+              client forward train 6006
+              client forward train 16006:6006 0:8888
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Argument(help: .taskOrMember)
+    var id: String
+    @Argument(
+        help: ArgumentHelp(
+            "Port in the task, after the local port if that differs. Local port 0 is any free one.",
+            valueName: "[local:]port"))
+    var ports: [String]
+
+    func validate() throws {
+        do {
+            _ = try PortMapping.list(ports)
+        } catch {
+            throw ValidationError(error.description)
+        }
+    }
+
+    func run() async throws {
+        try await reporting {
+            let node = try Connection(common.node)
+            let task = try await node.ask(
+                .GET, try await node.pathOfOnlyTask(id), as: TaskView.self)
+            try await check(task, node)
+            let forwarder = PortForwarder(through: node)
+            for mapping in try await forwarder.listen(on: try PortMapping.list(ports)) {
+                Output.line(mapping.url)
+            }
+            if task.state != "running" {
+                let reason = task.shownWait.map { " (\($0.reason))" } ?? ""
+                Output.error("client: the task is not running yet\(reason); connections will wait")
+            }
+            let ended = try await forwarder.follow(task, isNew: false)
+            await forwarder.finish()
+            Output.error("client: task \(ended.id) has ended (\(ended.state))")
+        }
+    }
+
+    /// Refuses now what every connection would be refused for.
+    private func check(_ task: TaskView, _ node: Connection) async throws {
+        guard task.array == nil else {
+            throw ClientFailure(
+                "task \(task.id) is an array; name a member, as in: client forward "
+                    + "\(task.id)_INDEX \(ports.joined(separator: " "))")
+        }
+        guard !task.isTerminal else {
+            throw ClientFailure("task \(task.id) has already ended (\(task.state))")
+        }
+        try await node.askNewRoute(for: "forward ports") {
+            do {
+                try await node.ask(.POST, APIPaths.forward(task.id, port: 1))
+            } catch let error as ServerError where error.status == 426 {
+                // The caller has the right, and only the upgrade is missing.
+            }
+        }
+    }
+}
+
+extension PortMapping {
+    /// Where a browser finds the port.
+    var url: String { "http://127.0.0.1:\(local)" }
+}

@@ -1,0 +1,1 @@
+../../Daemon/Forwarding/ForwardFraming.swift

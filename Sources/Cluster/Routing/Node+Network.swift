@@ -1,0 +1,43 @@
+import Gossip
+package import Model
+
+/// Where the connections that are forwarded to a task go.
+package struct ForwardTarget: Sendable {
+    /// The attempt that runs.
+    package let container: ContainerID
+    /// The node that runs it; `nil` for this one.
+    package let peer: (id: NodeID, name: String, address: PeerAddress)?
+}
+
+extension Node {
+    /// Whether every member knows outbound networking, so that the cluster takes tasks with it.
+    package var takesOutboundTasks: Bool { features.isOpen(.release3) }
+
+    /// Finds a task's attempt for a forwarded connection; `unavailable` means that it may work later.
+    package func forwardTarget(of task: TaskID) -> Result<ForwardTarget, Refusal> {
+        guard let record = table.record(task) else { return .failure(.noSuchTask(task)) }
+        guard record.state == .running, let attempt = record.latestAttempt else {
+            return .failure(
+                Refusal(
+                    record.state.isTerminal ? .conflict : .unavailable,
+                    "task \(task) is not running (\(record.state.rawValue))"))
+        }
+        let container = ContainerID(task: task, token: attempt.token)
+        guard attempt.node != membership.id else {
+            return .success(ForwardTarget(container: container, peer: nil))
+        }
+        let place = "task \(task) is on node \(membership.displayName(of: attempt.node))"
+        guard let holder = membership.member(attempt.node), membership.isReachable(holder.id) else {
+            return .failure(Refusal(.unavailable, "\(place), which does not answer"))
+        }
+        guard holder.metadata.features >= .release3 else {
+            return .failure(
+                Refusal(
+                    .conflict,
+                    "\(place), whose version (\(holder.metadata.release)) cannot forward ports; "
+                        + "upgrade that node"))
+        }
+        return .success(
+            ForwardTarget(container: container, peer: (holder.id, holder.name, holder.address)))
+    }
+}

@@ -1,0 +1,101 @@
+import CShims
+import Glibc
+
+/// Gives a container's network namespace connections out and DNS, through slirp4netns.
+package enum OutboundNetwork {
+    private static let program = "slirp4netns"
+    private static let device = "/dev/net/tun"
+    /// A range that is reserved for documentation: the usual 10.0.2.0/24 would hide a real subnet.
+    private static let subnet = "198.51.100.0/24"
+    /// Where slirp4netns passes DNS on to the node's first name server.
+    private static let nameServer = "198.51.100.3"
+    /// 169.254.0.0/16, where clouds serve a machine's credentials.
+    private static let linkLocal: (address: UInt32, mask: UInt32) = (0xA9FE_0000, 0xFFFF_0000)
+    /// How long slirp4netns may take to set the network up.
+    private static let startTimeMax: Duration = .seconds(30)
+
+    /// Why this machine cannot give tasks an outbound network, and what to do; `nil` if nothing is missing.
+    package static var obstacle: String? {
+        guard Programs.locate(program, in: Programs.searchPath) != nil else {
+            return "\(program) is missing; install it with: apt-get install \(program)"
+        }
+        let descriptor = open(device, O_RDWR | O_CLOEXEC)
+        guard descriptor < 0 else {
+            close(descriptor)
+            return nil
+        }
+        let remedy = errno == EACCES ? "chmod 666 \(device)" : "modprobe tun"
+        return "\(Files.failure("open", device)); as root, run: \(remedy)"
+    }
+
+    /// A task's `resolv.conf`: the node's, with a first name server that the task can reach.
+    ///
+    /// slirp4netns asks only the node's first server, so the later ones stay as fallbacks where they are
+    /// in reach.
+    static func resolverSettings(from node: String) -> String {
+        var (lines, hasServer) = (["nameserver \(nameServer)"], false)
+        for line in node.split(separator: "\n") {
+            let words = line.split(whereSeparator: \.isWhitespace)
+            guard words.count > 1 else { continue }
+            if ["search", "domain", "options", "sortlist"].contains(words[0]) {
+                lines.append(String(line))
+            } else if words[0] == "nameserver", !words[1].contains(":") {
+                let isInReach = !["127.", "169.254.", "0."].contains(where: words[1].hasPrefix)
+                if hasServer, isInReach { lines.append(String(line)) }
+                hasServer = true
+            }
+        }
+        return lines.joined(separator: "\n") + "\n"
+    }
+
+    /// Connects the namespace of a container that is made, and has not started.
+    ///
+    /// - Parameters:
+    ///   - process: The container's first process.
+    ///   - lifeline: A pipe whose other end only the container's monitor holds. slirp4netns ends when that
+    ///     closes, so it outlives the daemon and never the container.
+    ///   - paths: The container's paths.
+    ///   - launcher: The path of `magpie-launch`.
+    /// - Throws: `RunnerError`; the caller ends the container, and slirp4netns with it.
+    static func attach(
+        to process: pid_t, lifeline: Int32, _ paths: ContainerPaths, launcher: String
+    ) throws(RunnerError) {
+        if let obstacle { throw RunnerError(obstacle) }
+        let namespace = "/proc/\(process)/ns/net"
+        try blockLinkLocal(in: namespace)
+        let path = try Programs.find(program, package: program)
+        let logPath = "\(paths.bundle)/network.log"
+        let log = open(logPath, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        guard log >= 0 else { throw Files.failure("create", logPath) }
+        defer { close(log) }
+        let arguments = [
+            "--nice", "--detach", "--here", path, "--configure", "--mtu=65520", "--cidr=\(subnet)",
+            "--disable-host-loopback", "--enable-sandbox", "--enable-seccomp", "--exit-fd=0",
+            "--ready-fd=3", "--netns-type=path", namespace, "tap0",
+        ]
+        let (parent, ready) = try Spawner.piped { (writer) throws(RunnerError) in
+            try Spawner.spawn(
+                launcher, arguments, directory: "/", input: lifeline, output: log, inherited: writer
+            )
+        }
+        defer { close(ready) }
+        _ = Spawner.wait(for: parent)
+        var answer = BoundedReader(ready, within: startTimeMax)
+        guard answer.drain() != .ended([UInt8(ascii: "1")]) else { return }
+        let output = Files.text(logPath)?.split(separator: "\n").suffix(3).joined(separator: "; ")
+        throw RunnerError("\(program) did not start: \(output ?? "")")
+    }
+
+    /// slirp4netns has no filter, so the task's own routing table refuses these addresses.
+    private static func blockLinkLocal(in path: String) throws(RunnerError) {
+        let namespace = open(path, O_RDONLY | O_CLOEXEC)
+        guard namespace >= 0 else { throw Files.failure("open", path) }
+        defer { close(namespace) }
+        let socket = magpie_socket_in(namespace, AF_INET)
+        guard socket >= 0 else { throw Files.failure("create a socket in", path) }
+        defer { close(socket) }
+        guard magpie_add_unreachable_route(socket, linkLocal.address, linkLocal.mask) == 0 else {
+            throw Files.failure("block link-local addresses in", path)
+        }
+    }
+}

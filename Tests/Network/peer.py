@@ -1,0 +1,137 @@
+"""Both ends of the connections that ForwardTests sends through `client forward`.
+
+    peer.py serve HOST PORT    in the task; the first line of a connection says what to do with it
+    peer.py CHECK PORT         on the client's machine; prints a result, or fails
+"""
+
+import hashlib
+import os
+import socket
+import struct
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+MIB = 1 << 20
+counts = {"flooded": 0, "heard": 0}
+
+
+def pieces(link: socket.socket) -> Iterator[bytes]:
+    return iter(lambda: link.recv(MIB), b"")
+
+
+def answer(link: socket.socket) -> None:
+    command = b"".join(iter(lambda: link.recv(1).strip(), b"")).decode()
+    with link:
+        if command == "echo":
+            for piece in pieces(link):
+                link.sendall(piece)
+        elif command == "digest":
+            link.sendall(hashlib.sha256(b"".join(pieces(link))).digest())
+        elif command == "listen":
+            link.shutdown(socket.SHUT_WR)
+            counts["heard"] = sum(map(len, pieces(link)))
+        elif command == "flood":
+            while True:
+                link.sendall(bytes(MIB))
+                counts["flooded"] += MIB
+        elif command == "reset":
+            link.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        elif command == "exit":
+            link.sendall(bytes(8 * MIB))
+            link.shutdown(socket.SHUT_WR)
+            link.recv(1)
+            os._exit(0)
+        else:
+            link.sendall(str(counts.get(command, os.environ["MAGPIE_NODE_NAME"])).encode())
+
+
+def serve(host: str, port: int) -> None:
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    server = socket.create_server((host, port), family=family, backlog=128)
+    print("listening", flush=True)
+    while True:
+        threading.Thread(target=answer, args=(server.accept()[0],), daemon=True).start()
+
+
+def connect(command: str) -> socket.socket:
+    link = socket.create_connection(("127.0.0.1", int(sys.argv[2])), timeout=120)
+    link.sendall(f"{command}\n".encode())
+    return link
+
+
+def ask(command: str) -> str:
+    with connect(command) as link:
+        return b"".join(pieces(link)).decode()
+
+
+def node() -> None:
+    print(ask("node"))
+
+
+def many() -> None:
+    """All are open at once, and take turns in both directions as WebSockets do."""
+    count = 120
+    barrier = threading.Barrier(count, timeout=120)
+
+    def talk(number: int) -> None:
+        with connect("echo") as link, link.makefile("rb") as replies:
+            for size in (1, 5, 40_000):
+                message = bytes([number]) * size
+                link.sendall(message)
+                assert replies.read(size) == message
+                barrier.wait()
+
+    with ThreadPoolExecutor(count) as pool:
+        list(pool.map(talk, range(count)))
+
+
+def half_closed() -> None:
+    data = os.urandom(8 * MIB)
+    with connect("digest") as link:
+        link.sendall(data)
+        link.shutdown(socket.SHUT_WR)
+        assert b"".join(pieces(link)) == hashlib.sha256(data).digest()
+    with connect("listen") as link:
+        assert link.recv(1) == b""
+        link.sendall(data)
+    while ask("heard") != str(len(data)):
+        time.sleep(0.05)
+
+
+def stalled() -> None:
+    """A reader that takes nothing stops its writer, and nobody else."""
+    with connect("flood") as link:
+        link.recv(1)
+        before, flooded = -1, 0
+        while flooded != before or flooded == 0:
+            time.sleep(0.5)
+            before, flooded = flooded, int(ask("flooded"))
+            # The kernel's buffers on the way take up to about 40 MiB.
+            assert flooded < 100 * MIB, flooded
+        with link.makefile("rb") as rest:
+            assert len(rest.read(flooded + 8 * MIB)) == flooded + 8 * MIB
+
+
+def reset() -> None:
+    try:
+        reply = ask("reset")
+    except ConnectionError:
+        return
+    sys.exit(f"the connection ended cleanly, with {reply!r}")
+
+
+def last_words() -> None:
+    """The task exits with its bytes still on their way."""
+    with connect("exit") as link:
+        link.shutdown(socket.SHUT_WR)
+        assert sum(map(len, pieces(link))) == 8 * MIB
+
+
+checks: list[Callable[[], None]] = [node, many, half_closed, stalled, reset, last_words]
+if sys.argv[1] == "serve":
+    serve(sys.argv[2], int(sys.argv[3]))
+else:
+    {check.__name__: check for check in checks}[sys.argv[1]]()
