@@ -78,6 +78,7 @@ struct ScenarioOptions: ParsableArguments {
         scenario.longTaskShare = longTaskShare
         scenario.deviceChance = 0.3
         scenario.softwareChance = 0.3
+        scenario.checkpointChance = 0.5
         scenario.hasDashboards = seed % 4 == 3
         scenario.hasRetries = seed % 4 == 2
         scenario.drainChance = 0.3

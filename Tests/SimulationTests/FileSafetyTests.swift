@@ -88,6 +88,15 @@ import Testing
             testDescription: "tasks bring software", faults: [.reboot, .partition, .damage],
             paths: [.softwareRun, .systemFileMissed, .dataAwaited]
         ) { $0.softwareChance = 1 },
+        Exercise(
+            testDescription: "tasks have checkpoints", faults: [.crash, .reboot, .damage],
+            paths: [
+                .checkpointRecorded, .finalCheckpointKept, .checkpointInterrupted,
+                .checkpointAfterRestart, .checkpointResumed, .checkpointUnconfirmed,
+                .checkpointLost,
+                .checkpointImported,
+            ]
+        ) { ($0.checkpointChance, $0.arrayShare) = (1, 0.35) },
     ]
 
     @Test(arguments: exercises)

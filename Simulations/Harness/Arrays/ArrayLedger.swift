@@ -112,7 +112,13 @@ package struct ArrayLedger: Sendable {
 
 extension TaskOutcome {
     /// What the attempt has left, as its close names it.
-    var storedOutputs: AttemptOutputs { reason.outputs }
+    ///
+    /// Nodes show a task's checkpoint apart from them.
+    var storedOutputs: AttemptOutputs {
+        var outputs = reason.outputs
+        outputs.checkpoint = nil
+        return outputs
+    }
 }
 
 extension TaskOutcome.Kind {

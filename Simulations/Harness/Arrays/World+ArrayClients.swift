@@ -37,7 +37,9 @@ extension World {
                     job.spec.command.append(Behaviour.verboseFlag)
                 }
             }
-            job.spec.dependencies = parents.map { arrays.dependency(on: planned[$0]) }
+            job.spec.dependencies = parents.map {
+                checkpoints.take(from: planned[$0], by: arrays.dependency(on: planned[$0]))
+            }
             let drawnSize: ArrayWorkload.Size? = arrays.random.happens(0.25) ? .ordinary : nil
             if let size = (planned.isEmpty ? firstSize : nil) ?? drawnSize {
                 makeArray(of: &job, size)
@@ -58,6 +60,7 @@ extension World {
         arrays.makeArray(
             of: &job.spec, size, runTime: isLong ? scenario.leaseLength * 3 : .seconds(5))
         guard var array = job.spec.array else { return }
+        if array.chunkSize > 1 || size != .ordinary { job.spec.checkpoint = nil }
         if array.indices.first != 0, arrays.random.happens(0.25) {
             array.entries = files.drawUpload()
             job.spec.array = array

@@ -27,8 +27,10 @@ extension World {
     func checkImports(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard arrays.share > 0, let job = job(owning: id.task) else { return }
         let expected = imports(of: job)
-        let given = spec.files?.imports.filter { !$0.trees.isEmpty } ?? []
-        guard given.map({ ImportedFiles($0.trees, of: $0.parent, path: $0.path) }) == expected,
+        let given = spec.files?.imports.filter { !$0.parts.isEmpty } ?? []
+        guard
+            given.map({ ImportedFiles($0.parts.map(\.tree), of: $0.parent, path: $0.path) })
+                == expected,
             (spec.files != nil) == job.hasFiles
         else {
             return checker.fail(

@@ -52,6 +52,9 @@ package struct OutputChecker: Sendable {
         attempts[id, default: Attempt()].asked = time
     }
 
+    /// A daemon died while it stored an attempt's final checkpoint, which comes before the outputs.
+    package mutating func interrupted(_ id: ContainerID) { attempts[id]?.wasInterrupted = true }
+
     /// The blob store has answered.
     package mutating func stored(_ outputs: AttemptOutputs, of id: ContainerID, at time: Int64) {
         var attempt = attempts[id] ?? Attempt()

@@ -34,6 +34,22 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case systemFileMissed
     /// A node without a task's data was the first to get it, and its delay was checked.
     case dataAwaited
+    /// A periodic checkpoint was recorded, and its copies were counted.
+    case checkpointRecorded
+    /// A node reported an attempt's end with the last save of its program.
+    case finalCheckpointKept
+    /// A killed program's folder was not taken.
+    case checkpointInterrupted
+    /// A daemon asked for a checkpoint of an earlier daemon's container.
+    case checkpointAfterRestart
+    /// An attempt started from a checkpoint.
+    case checkpointResumed
+    /// An attempt said that a silent node may have had a newer checkpoint.
+    case checkpointUnconfirmed
+    /// An attempt went on without the newest checkpoint, which it could not fetch.
+    case checkpointLost
+    /// A container got its parent's checkpoint.
+    case checkpointImported
     /// A task was collected before its retention had passed, because enough others had ended.
     case taskCutFromHistory
 }

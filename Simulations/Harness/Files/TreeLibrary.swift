@@ -13,6 +13,8 @@ enum TreeSource: Hashable {
     case log(ContainerID)
     /// The files of a running attempt.
     case snapshot(ContainerID, SnapshotID)
+    /// The checkpoint folder after an attempt's save, or in the middle of it.
+    case checkpoint(ContainerID, save: Int, isWhole: Bool)
 }
 
 /// The file trees that exist in a world; each source has a digest of its own.
@@ -64,6 +66,8 @@ struct TreeLibrary {
         case .outputs(let id): [2] + words(of: id)
         case .log(let id): [3] + words(of: id)
         case .snapshot(let id, let snapshot): [4, snapshot.value] + words(of: id)
+        case .checkpoint(let id, let save, let isWhole):
+            [isWhole ? 6 : 7, UInt64(save)] + words(of: id)
         }
     }
 

@@ -32,7 +32,10 @@ extension World {
         case .storeOutputs(let id, let files):
             checkStoring(of: id, hasFiles: files != nil, on: machine)
             if files != nil, !isStudy { delay += packingDelay() }
-        case .snapshot, .storeCheckpoint: delay += packingDelay()
+        case .snapshot: delay += packingDelay()
+        case .storeCheckpoint(let id, let request):
+            noteRequest(request, of: id, on: machine)
+            delay += packingDelay()
         case .fetch, .readLog: break
         }
         schedule(.perform(command), on: machine, after: delay)
@@ -102,7 +105,8 @@ extension World {
             let result = takeSnapshot(snapshot, of: id, on: machine)
             tell(machine, .blobs(.snapshotTaken(snapshot, result)))
         case .storeCheckpoint(let id, let request):
-            tell(machine, .blobs(.checkpointStored(id, request.occasion, .unchanged)))
+            let result = storeCheckpoint(request, of: id, on: machine)
+            tell(machine, .blobs(.checkpointStored(id, request.occasion, result)))
         case .readLog(let read, _, let tree, let start):
             var chunk: LogChunk?
             if machine.blobs.has(tree), case .log(let id)? = files.library.source(of: tree) {

@@ -40,7 +40,8 @@ extension World {
         // Evicted trees are not copied again.
         guard machines.count > 1, !treeChecker.wasAnyNearlyFull else { return nil }
         for job in clients.jobs where job.leavesTrees && !isExcused(job) {
-            for tree in neededTrees(of: job) where holderCount(of: tree) == 1 {
+            for tree in neededTrees(of: job) + keptCheckpoints(of: job)
+            where holderCount(of: tree) == 1 {
                 return "only one node has the tree \(tree.short), which task \(job.id) needs"
             }
         }
@@ -78,7 +79,7 @@ extension World {
 
     private func isOfKeptTask(_ tree: BlobDigest, on machine: Machine) -> Bool {
         switch files.library.source(of: tree) {
-        case .outputs(let id), .log(let id):
+        case .outputs(let id), .log(let id), .checkpoint(let id, _, _):
             job(owning: id.task).flatMap { machine.node?.task($0.id) } != nil
         case .inputs, .software, .snapshot, nil: false
         }

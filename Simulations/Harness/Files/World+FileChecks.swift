@@ -97,7 +97,8 @@ extension World {
                 let id = ContainerID(task: status.id, token: attempt.token)
                 guard treeChecker.isNewFailureWithoutInputs(id, of: job.id) else { continue }
                 if hasParentWithoutOutputs(job) { continue }
-                checkLoss(of: inputs(of: job), for: status.id, on: machine)
+                let trees = inputs(of: job) + parentCheckpoints(of: job, on: machine)
+                checkLoss(of: trees, for: status.id, on: machine)
             }
         }
         guard status.state.isTerminal else { return }
@@ -145,7 +146,8 @@ extension World {
             let need = need(of: tree, on: machine)
             count(need == nil ? .treeDropped : .treeEvicted)
             guard let need else { continue }
-            if need == .openInputs || need == .imports || !treeChecker.wasNearlyFull(machine.index)
+            if [.openInputs, .imports, .checkpoint].contains(need)
+                || !treeChecker.wasNearlyFull(machine.index)
             {
                 checker.fail(
                     "\(machine.name) dropped the tree \(tree.short), which holds \(need.rawValue)",
@@ -188,6 +190,7 @@ extension World {
     /// Why a table names a tree.
     enum TreeNeed: String {
         case openInputs = "the inputs of a task that has not ended"
+        case checkpoint = "the newest checkpoint of a task that has not ended"
         case imports = "outputs that a dependent is going to take"
         case outputs = "the outputs of a task that it keeps"
         case endedInputs = "the inputs of a task that it keeps"
@@ -201,6 +204,7 @@ extension World {
             guard !known.isEmpty else { return nil }
             return known.contains { !$0.state.isTerminal } ? .openInputs : .endedInputs
         case .outputs(let id), .log(let id): return need(of: tree, leftBy: id.task, on: machine)
+        case .checkpoint(let id, _, _): return need(ofCheckpoint: tree, of: id.task, on: machine)
         case .snapshot, nil: return nil
         }
     }
@@ -236,7 +240,8 @@ extension World {
     private func jobs(naming tree: BlobDigest) -> [Job] {
         switch files.library.source(of: tree) {
         case .inputs, .software: clients.jobs.filter { $0.uploads.contains { $0.digest == tree } }
-        case .outputs(let id), .log(let id): [job(owning: id.task)].compactMap { $0 }
+        case .outputs(let id), .log(let id), .checkpoint(let id, _, _):
+            [job(owning: id.task)].compactMap { $0 }
         case .snapshot, nil: []
         }
     }

@@ -6,7 +6,8 @@ package import Model
 /// `stubborn SECONDS` ignores SIGTERM; `exit CODE` ends at once; `hog` runs out of memory;
 /// `busy SECONDS` uses more than it reserves; `members SECONDS N` runs that long for each member of
 /// its chunk, and fails for every index that is a multiple of N (none for 0); any other command does
-/// not exist. With `-v` as its last word a program writes a log.
+/// not exist. With `-v` as its last word a program writes a log. With checkpoints, one that ends
+/// when asked to saves first, and exits with 0.
 package struct Behaviour: Hashable, Sendable {
     /// How long it runs when nobody ends it.
     package var runTime: Duration = .milliseconds(1)
@@ -14,6 +15,8 @@ package struct Behaviour: Hashable, Sendable {
     package var exit = ExitStatus(code: 0)
     /// Whether signals other than SIGKILL leave it unmoved.
     package var ignoresSignals = false
+    /// Whether it exits by itself on the stop signal, and is not killed by it.
+    package var handlesStop: Bool
     /// Whether it uses all the CPU that it can get.
     package var isBusy = false
     /// Whether it writes anything to its log.
@@ -33,6 +36,7 @@ package struct Behaviour: Hashable, Sendable {
     package init(of spec: TaskSpec) {
         let words = spec.command
         writesLog = words.last == Behaviour.verboseFlag
+        handlesStop = spec.checkpoint != nil && words.first != "busy"
         members = spec.chunk?.indices ?? MemberIndices()
         let first = words.count > 1 ? words[1] : nil
         switch (words.first, first) {

@@ -148,7 +148,8 @@ package struct VirtualRuntime: Sendable {
         where signal != 0 && (signal == 9 || !container.behaviour.ignoresSignals):
             return [step(id, .exited(ExitStatus(code: 128 + signal)), draw(latency.kill))]
         case (.stop(let signal), .running) where !container.behaviour.ignoresSignals:
-            return [step(id, .exited(ExitStatus(code: 128 + (signal ?? 15))), draw(latency.kill))]
+            let code = container.behaviour.handlesStop ? 0 : 128 + (signal ?? 15)
+            return [step(id, .exited(ExitStatus(code: code)), draw(latency.kill))]
         case (.kill, .running):
             containers[id]?.isBusy = true
             return [step(id, .exited(ExitStatus(code: 137)), draw(latency.kill))]

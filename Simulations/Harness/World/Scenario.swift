@@ -71,6 +71,8 @@ package struct Scenario: Sendable {
     package var deviceChance = 0.0
     /// How likely it is that some tasks bring software, which not every machine can run, 0…1.
     package var softwareChance = 0.0
+    /// How likely it is that some tasks have checkpoints, 0…1.
+    package var checkpointChance = 0.0
     /// How likely it is that an operator drains and resumes nodes during the faults, 0…1.
     package var drainChance = 0.0
     /// How likely it is that an admin limits submitters during the faults, 0…1.

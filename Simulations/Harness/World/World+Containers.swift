@@ -37,6 +37,7 @@ extension World {
             if lacksMemory(for: spec, on: machine) { refusal = .declined("memory is in use") }
             if spec.onPartition == .rerun, !isGuarded(machine) { refusal = .vanished("no guard") }
         }
+        followFolder(command, on: id, of: machine)
         let steps = machine.runtime.perform(command, on: id, refusal: refusal)
         if case .create(let spec, _) = command {
             checkImage(of: spec, id, on: machine)
@@ -90,6 +91,7 @@ extension World {
         if machine.runtime[id]?.behaviour.writesLog == true { machine.logs.insert(id) }
         if !isStudy { outputChecker.ran(id) }
         clients.started(id.task, at: now)
+        checkpointLedger.attempts[id]?.folder.started = now
         checkParents(of: id, on: machine)
         guard !isGivenUp(id, on: machine) else { return }
         let owner = arrayChecker.chunk(of: id.task)?.array ?? id.task
@@ -108,5 +110,6 @@ extension World {
         checker.ended(id, exit: exit, because: machine.runtime[id]?.endCause, on: machine.name)
         if isStudy { log.ended(id, at: now) }
         clients.ended(id.task, exit: exit, at: now)
+        checkpointLedger.attempts[id]?.folder.end = (now, exit)
     }
 }

@@ -42,6 +42,7 @@ extension World {
         }
         queue.insert(.report(machine.index, life: machine.life), at: now)
         openBlobs(of: machine)
+        checkpointLedger.restarted(machine.index) { machine.node?.task($0)?.checkpoint }
         if isNew, !founding { queue.insert(.join(machine.index, life: machine.life), at: now) }
     }
 
@@ -104,6 +105,7 @@ extension World {
         if spec.notBefore != nil || spec.scheduleRole != nil || spec.software != nil {
             return isRollingUpgrade
         }
+        if spec.checkpoint != nil { return isRollingUpgrade }
         if spec.array != nil || !spec.dependencies.isEmpty { return isRollingUpgrade }
         return spec.files != nil && files.isRollingUpgrade
     }

@@ -19,6 +19,7 @@ extension World {
             noteGrant(ContainerID(task: task, token: token), to: machine)
             noteClaim(ContainerID(task: task, token: token), by: machine)
             checkDataDelay(ofGrant: task, to: machine)
+            noteCheckpointGrant(ContainerID(task: task, token: token), to: machine)
             clients.claimed(task, at: now)
             if isStudy { log.claimAnswered(machine.index, at: now) }
             checker.granted(task, token, to: machine.name, at: now)
@@ -72,6 +73,7 @@ extension World {
             if !isChunk { checkDependents(ofDropped: task, by: machine) }
             return
         }
+        checkCheckpoints(of: status, on: machine)
         // The members that failed are among a chunk's outputs.
         if job.leavesTrees || isChunk { checkFiles(of: status, job, by: machine) }
         guard hasEnded else { return }

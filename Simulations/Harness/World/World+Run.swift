@@ -72,6 +72,7 @@ extension World {
         files.draw(for: scenario)
         // Software would not fit into a tight budget.
         if !files.isBudgetTight { software.draw(for: scenario) }
+        checkpoints.draw(for: scenario)
         if scenario.retention == nil, drawn == short, files.random.happens(0.5) {
             clients.historyCap = (countMax: 2 + files.random.index(below: 40), keptAtLeast: short)
             clients.retention = .seconds(3_600)
@@ -214,6 +215,7 @@ extension World {
         }
         if scenario.features >= .files { files.equip(&spec, scale: scenario.fileScale) }
         software.equip(&spec, &files.library)
+        checkpoints.equip(&spec)
         return spec
     }
 

@@ -67,6 +67,7 @@ package final class World {
     var treeChecker = TreeChecker()
     var historyChecker = HistoryChecker()
     var arrayChecker = ArrayChecker()
+    var checkpointLedger = CheckpointLedger()
     var clients: Clients
     var devices: DeviceWorkload
     var files: FileWorkload
@@ -75,6 +76,7 @@ package final class World {
     var drains: DrainWorkload
     var limits: LimitWorkload
     var software: SoftwareWorkload
+    var checkpoints: CheckpointWorkload
     /// The images that tasks may need.
     let library: ImageLibrary
     var namedImages: Set<Int> = []
@@ -134,6 +136,7 @@ package final class World {
         drains = DrainWorkload(seed: scenario.seed)
         limits = LimitWorkload(seed: scenario.seed)
         software = SoftwareWorkload(seed: scenario.seed)
+        checkpoints = CheckpointWorkload(seed: scenario.seed)
         let logStoreWait = BlobTiming(profile: scenario.profile).logStoreWait
         outputChecker = OutputChecker(storeWait: logStoreWait / VirtualClock.rateMax)
         faults = Faults(

@@ -1,0 +1,41 @@
+import Model
+
+/// Gives some tasks checkpoints, and reasons to need them.
+///
+/// It has its own generator, so that a run without checkpoints is the same as ever.
+struct CheckpointWorkload {
+    private static let taskShare = 0.2
+
+    var random: SeededGenerator
+    /// Whether the run has checkpoints.
+    private(set) var isOn = false
+
+    init(seed: UInt64) {
+        random = SeededGenerator(seed: seed ^ 0x6368_6563_6B70_7421)
+    }
+
+    /// Decides whether the run has checkpoints.
+    mutating func draw(for scenario: Scenario) {
+        isOn = scenario.features >= .release3 && random.happens(scenario.checkpointChance)
+    }
+
+    /// Most of these tasks outlast a few intervals, and some run in slices.
+    mutating func equip(_ spec: inout TaskSpec) {
+        guard isOn, random.happens(Self.taskShare) else { return }
+        spec.checkpoint = CheckpointSpec(folder: "ckpt", interval: .seconds(1))
+        spec.files = spec.files ?? TaskFiles(inputs: nil)
+        guard ["sleep", "stubborn"].contains(spec.command[0]) else { return }
+        spec.command[1] = "\(0.5 + random.fraction() * 6)"
+        guard random.happens(0.4) else { return }
+        spec.timeout = random.duration(upTo: .seconds(2)) + .seconds(1)
+        if spec.restart == .onNodeLoss { spec.restart = .onFailure(restartsMax: 2) }
+    }
+
+    /// Lets a task take the files of a parent with checkpoints however that ends.
+    mutating func take(from parent: Job, by dependency: Dependency) -> Dependency {
+        guard parent.spec.checkpoint != nil, parent.spec.array == nil, random.happens(0.7) else {
+            return dependency
+        }
+        return Dependency(on: parent.id, .any, upload: "")
+    }
+}

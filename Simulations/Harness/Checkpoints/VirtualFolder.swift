@@ -1,0 +1,52 @@
+import Model
+
+/// The checkpoint folder of one attempt.
+///
+/// The program saves at a steady pace, and once more when it exits by itself. Each save takes a while, so
+/// a program that is killed may leave half of one.
+struct VirtualFolder {
+    /// What the folder holds.
+    enum Content: Equatable {
+        /// What was put there before the start.
+        case restored(FileTree?)
+        /// The attempt's save with this number.
+        case saved(Int)
+        /// A part of that save.
+        case torn(Int)
+    }
+
+    /// How long a save takes, in nanoseconds.
+    private static let saveTime: Int64 = 150_000_000
+
+    /// The checkpoint that was put in place.
+    let restored: Checkpoint?
+    /// The time from the start of one save to that of the next, in nanoseconds.
+    let pace: Int64
+    var started: Int64?
+    /// When the node first asked the program to end.
+    var stopped: Int64?
+    /// When and how it ended.
+    var end: (time: Int64, exit: ExitStatus?)?
+
+    /// The last whole save that was made by this time.
+    func lastWhole(at time: Int64) -> Content {
+        let count = saveCount(begunBy: min(time, end?.time ?? time) - VirtualFolder.saveTime)
+        return count == 0 ? .restored(restored?.tree) : .saved(count)
+    }
+
+    /// What the ended program has left; `nil` while it runs.
+    var left: Content? {
+        guard let end else { return nil }
+        let count = saveCount(begunBy: end.time)
+        if let exit = end.exit, exit.code < 128 { return .saved(count + 1) }
+        let isWhole = count == saveCount(begunBy: end.time - VirtualFolder.saveTime)
+        return isWhole ? lastWhole(at: end.time) : .torn(count)
+    }
+
+    /// Whether nothing was written since before the stop.
+    var wasQuiet: Bool { end.map { lastWhole(at: min(stopped ?? $0.time, $0.time)) } == left }
+
+    private func saveCount(begunBy time: Int64) -> Int {
+        started.map { Int(max(time - $0, 0) / pace) } ?? 0
+    }
+}

@@ -1,0 +1,162 @@
+import Cluster
+import Model
+
+/// The promises about checkpoints.
+extension World {
+    // MARK: Starts
+
+    func noteCheckpointGrant(_ claim: ContainerID, to machine: Machine) {
+        guard checkpoints.isOn, job(owning: claim.task)?.spec.checkpoint != nil else { return }
+        checkpointLedger.grants[claim] = now
+        checkpointLedger.waitingSince[claim.task] = checkpointLedger.waitingSince[claim.task] ?? now
+        // Without faults every copy succeeds, and only a release frees a task.
+        guard faults.kinds.isEmpty, machines.count > 1,
+            let newest = checkpointLedger.newest(of: claim.task, before: .max)?.checkpoint,
+            disks.count(where: { $0.blobs.has(newest.tree.digest) }) < 2
+        else { return }
+        checker.fail("task \(claim.task) was released before its checkpoint had a copy", at: now)
+    }
+
+    /// A container gets only a checkpoint that is on its node, whole, and of the right task.
+    func checkWhole(_ tree: BlobDigest, of task: TaskID, for id: ContainerID, on machine: Machine) {
+        guard case .checkpoint(let source, _, let isWhole)? = files.library.source(of: tree),
+            source.task == task, machine.blobs.has(tree)
+        else {
+            return checker.fail("\(machine.name) created \(id) without its checkpoint", at: now)
+        }
+        guard !isWhole else { return }
+        checker.fail("\(machine.name) created \(id) from a half-written checkpoint", at: now)
+    }
+
+    /// An attempt's row says where it begins, and says so if a newer checkpoint was recorded.
+    func checkResumption(of id: ContainerID, on machine: Machine) {
+        guard let attempt = checkpointLedger.attempts[id], let status = machine.node?.task(id.task)
+        else { return }
+        let restored = attempt.folder.restored
+        let row = status.attempts.last { $0.token == id.token }
+        // Another node may have written the row off; the lease then ends the attempt.
+        guard row?.phase.isTerminal != true else { return }
+        guard let start = row?.start, start.time == restored?.time else {
+            return checker.fail("\(machine.name) does not say where \(id) begins", at: now)
+        }
+        let waited = now - (checkpointLedger.waitingSince.removeValue(forKey: id.task) ?? .min / 2)
+        if restored != nil { count(.checkpointResumed) }
+        switch start.caveat {
+        case .unconfirmed: count(.checkpointUnconfirmed)
+        case .newestLost:
+            count(.checkpointLost)
+            guard Duration.nanoseconds(waited) * VirtualClock.rateMax < blobTiming.inputsWait else {
+                return
+            }
+            checker.fail("\(machine.name) gave up on the checkpoint of \(id) too early", at: now)
+        case nil:
+            // A copy of a node answers in its name, and knows less.
+            guard !wasCopyAround, let granted = checkpointLedger.grants[id],
+                let newest = checkpointLedger.newest(of: id.task, before: granted),
+                restored.map({ $0 < newest.checkpoint }) ?? true,
+                !isBeyondKnowing(newest, status, on: machine)
+            else { return }
+            checker.fail(
+                "\(id) starts on \(machine.name) from an older checkpoint than that of "
+                    + "\(newest.checkpoint.token), and does not say so", at: now)
+        }
+    }
+
+    /// The lock does not count a preempted attempt, so only its node or its row can tell of it.
+    private func isBeyondKnowing(
+        _ entry: CheckpointLedger.Entry, _ status: TaskStatus, on machine: Machine
+    ) -> Bool {
+        status.spec.isPreemptible && !faults.kinds.isEmpty
+            && !status.attempts.contains { $0.token == entry.checkpoint.token }
+    }
+
+    /// A task gets the checkpoint of a parent that did not complete.
+    func checkImportedCheckpoints(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
+        for imported in spec.files?.imports ?? [] {
+            if let tree = imported.checkpoint?.tree {
+                count(.checkpointImported)
+                checkWhole(tree, of: imported.parent, for: id, on: machine)
+            } else if faults.kinds.isEmpty, let parent = machine.node?.task(imported.parent),
+                parent.state == .failed, parent.checkpoint != nil
+            {
+                checker.fail(
+                    "\(machine.name) created \(id) without its parent's checkpoint", at: now)
+            }
+        }
+    }
+
+    /// The checkpoints that a node would give a job from its parents.
+    func parentCheckpoints(of job: Job, on machine: Machine) -> [BlobDigest] {
+        guard checkpoints.isOn else { return [] }
+        return job.spec.dependencies.filter { $0.upload != nil }
+            .compactMap { machine.node?.task($0.parent) }.filter { $0.state != .complete }
+            .compactMap { $0.checkpoint?.tree.digest }
+    }
+
+    // MARK: Records
+
+    /// Checks what a node's table says of the checkpoints of its own attempts.
+    func checkCheckpoints(of status: TaskStatus, on machine: Machine) {
+        guard status.spec.checkpoint != nil else { return }
+        if let newest = status.checkpoint { checkRecord(newest, of: status.id, on: machine) }
+        for row in status.attempts where row.ended != nil {
+            let id = ContainerID(task: status.id, token: row.token)
+            guard let attempt = checkpointLedger.attempts[id], attempt.machine == machine.index,
+                !attempt.isReported
+            else { continue }
+            checkpointLedger.attempts[id]?.isReported = true
+            checkFinal(of: id, attempt, status.checkpoint, on: machine)
+        }
+    }
+
+    /// A periodic checkpoint is on two disks when it is recorded, unless its node is alone.
+    private func checkRecord(_ checkpoint: Checkpoint, of task: TaskID, on machine: Machine) {
+        let id = ContainerID(task: task, token: checkpoint.token)
+        guard checkpointLedger.attempts[id]?.machine == machine.index,
+            checkpointLedger.record(
+                .init(checkpoint: checkpoint, writer: machine.index, time: now), of: task),
+            machine.runtime[id]?.phase == .running
+        else { return }
+        count(.checkpointRecorded)
+        let tree = checkpoint.tree.digest
+        let stored = checkpointLedger.stored[tree] ?? now
+        guard disks.count(where: { $0.blobs.has(tree) }) < 2,
+            stored > max(lastLoss, lastWipe ?? .min), !treeChecker.wasRemoved(tree, since: stored),
+            machine.node?.aliveCount != 1 || machine.node?.hasLease != true
+        else { return }
+        checker.fail("\(machine.name) recorded a checkpoint of \(id) that has no copy", at: now)
+    }
+
+    /// A planned stop loses nothing: when its node reports it, the table has what the program left.
+    private func checkFinal(
+        of id: ContainerID, _ attempt: CheckpointLedger.Attempt, _ newest: Checkpoint?,
+        on machine: Machine
+    ) {
+        let folder = attempt.folder
+        let waited = Duration.nanoseconds(now - (attempt.finalAsked ?? now))
+        guard let exit = folder.end?.exit, exit.code < 128 || folder.wasQuiet && exit.code != 137,
+            case .saved? = folder.left, let left = folder.left.flatMap({ tree(of: $0, id) }),
+            !attempt.isForfeited, !attempt.wasFinalRefused,
+            waited * VirtualClock.rateMax < blobTiming.storeWait, newest?.token ?? .zero <= id.token
+        else { return }
+        guard newest?.tree != left else { return count(.finalCheckpointKept) }
+        checker.fail("\(machine.name) reported the end of \(id) without its last save", at: now)
+    }
+
+    // MARK: Trees
+
+    /// Why a node's table needs the tree of a task's checkpoint.
+    func need(ofCheckpoint tree: BlobDigest, of task: TaskID, on machine: Machine) -> TreeNeed? {
+        let chunk = arrayChecker.chunk(of: task)
+        guard let status = machine.node?.ask({ chunk.flatMap($0.chunk) ?? $0.task(task) }),
+            status.checkpoint?.tree.digest == tree
+        else { return nil }
+        return status.state.isTerminal ? .outputs : .checkpoint
+    }
+
+    /// The newest checkpoint of each task that the cluster keeps.
+    func keptCheckpoints(of job: Job) -> [BlobDigest] {
+        guard job.spec.checkpoint != nil, !checker.isCollected(job.id) else { return [] }
+        return machines.first?.node?.task(job.id)?.checkpoint.map { [$0.tree.digest] } ?? []
+    }
+}

@@ -1,0 +1,83 @@
+import Cluster
+import Model
+
+/// The runner's part in checkpoints: it follows each attempt's folder, and stores it when asked.
+extension World {
+    /// Takes note of a command for a container, and checks the start of one with checkpoints.
+    func followFolder(_ command: ContainerCommand, on id: ContainerID, of machine: Machine) {
+        guard checkpoints.isOn else { return }
+        switch command {
+        case .create(let spec, _):
+            checkImportedCheckpoints(of: spec, id, on: machine)
+            guard let settings = spec.checkpoint else { return }
+            let pace = checkpoints.random.nanoseconds(.milliseconds(300), .seconds(3))
+            checkpointLedger.attempts[id] = CheckpointLedger.Attempt(
+                machine: machine.index, life: machine.life,
+                folder: VirtualFolder(restored: settings.start, pace: pace))
+            if let tree = settings.start?.tree.digest {
+                checkWhole(tree, of: id.task, for: id, on: machine)
+            }
+        case .start: checkResumption(of: id, on: machine)
+        case .noteEnd(let cause):
+            guard let folder = checkpointLedger.attempts[id]?.folder else { return }
+            checkpointLedger.attempts[id]?.folder.stopped = folder.stopped ?? now
+            if cause == .forfeited { checkpointLedger.attempts[id]?.isForfeited = true }
+        default: break
+        }
+    }
+
+    /// The core asks for a checkpoint.
+    func noteRequest(_ request: CheckpointRequest, of id: ContainerID, on machine: Machine) {
+        guard let attempt = checkpointLedger.attempts[id], attempt.folder.started != nil else {
+            return
+        }
+        if attempt.life != machine.life { count(.checkpointAfterRestart) }
+        guard request.occasion != .periodic else { return }
+        if attempt.finalAsked != nil { outputChecker.interrupted(id) }
+        checkpointLedger.attempts[id]?.finalAsked = now
+        if attempt.folder.end == nil {
+            checker.fail("\(machine.name) asked for the final checkpoint of \(id) early", at: now)
+        }
+    }
+
+    /// Stores a folder by the rules of `CheckpointRequest.Occasion`.
+    func storeCheckpoint(_ request: CheckpointRequest, of id: ContainerID, on machine: Machine)
+        -> CheckpointResult
+    {
+        guard let folder = checkpointLedger.attempts[id]?.folder,
+            machine.runtime[id]?.hasLayer == true, !machine.disk.isFull
+        else {
+            if request.occasion != .periodic {
+                checkpointLedger.attempts[id]?.wasFinalRefused = true
+            }
+            return .notStored(CheckpointFailure(machine.disk.isFull ? .noSpace : .failed))
+        }
+        if request.occasion == .killed, !folder.wasQuiet {
+            count(.checkpointInterrupted)
+            return .notStored(CheckpointFailure(.interrupted))
+        }
+        let content = request.occasion == .periodic ? folder.lastWhole(at: now) : folder.left
+        guard let tree = content.flatMap({ tree(of: $0, id) }) else {
+            return .notStored(CheckpointFailure(.empty))
+        }
+        guard tree.digest != request.previous else { return .unchanged }
+        checkpointLedger.stored[tree.digest] = checkpointLedger.stored[tree.digest] ?? now
+        store(tree, on: machine)
+        return .stored(tree)
+    }
+
+    /// The tree of a folder's content; `nil` for an empty one.
+    func tree(of content: VirtualFolder.Content, _ id: ContainerID) -> FileTree? {
+        // Open tasks pin their checkpoints, which must leave room in a tight budget.
+        let sizeBytes: UInt64? = files.isBudgetTight ? 10_000 : nil
+        return switch content {
+        case .restored(let tree): tree
+        case .saved(let number):
+            files.library.tree(
+                of: .checkpoint(id, save: number, isWhole: true), sizeBytes: sizeBytes)
+        case .torn(let number):
+            files.library.tree(
+                of: .checkpoint(id, save: number, isWhole: false), sizeBytes: sizeBytes)
+        }
+    }
+}

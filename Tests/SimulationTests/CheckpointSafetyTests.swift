@@ -1,0 +1,40 @@
+import Cluster
+import Model
+import SimulationHarness
+import Testing
+
+/// Runs in which tasks have checkpoints: the checks notice every broken rule.
+@Suite struct CheckpointSafetyTests {
+    struct Broken: Sendable, CustomTestStringConvertible {
+        var mutation: NodeMutation
+        var faults: [FaultKind] = []
+        /// A seed that notices it; the search goes on from there when traces have changed.
+        var seed: UInt64 = 1
+        var message: String
+        var testDescription: String { mutation.rawValue }
+    }
+
+    @Test(arguments: [
+        Broken(mutation: .recordsUncopiedCheckpoints, message: "that has no copy"),
+        Broken(mutation: .skipsFinalCheckpoint, message: "without its last save"),
+        Broken(
+            mutation: .releasesBeforeCheckpointCopy, message: "before its checkpoint had a copy"),
+        Broken(mutation: .trustsKilledPrograms, message: "half-written"),
+        Broken(mutation: .skipsCheckpointInquiry, faults: [.partition], message: "does not say so"),
+        Broken(mutation: .hidesCheckpointCaveat, faults: [.damage], message: "does not say so"),
+    ])
+    func `a broken rule about checkpoints is noticed within fifty seeds`(row: Broken) {
+        var violation: Violation?
+        for seed in row.seed..<row.seed + 50 where violation == nil {
+            var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)
+            (scenario.faultKinds, scenario.isSwarm) = (row.faults, false)
+            (scenario.checkpointChance, scenario.drainChance) = (1, 1)
+            (scenario.isBudgetTight, scenario.isRollingUpgrade) = (false, false)
+            (scenario.safetyPhase, scenario.arrayShare) = (.seconds(15), 0)
+            scenario.awaitsCleanup = false
+            scenario.mutation = .node(row.mutation)
+            violation = World.run(scenario).violation
+        }
+        #expect(violation?.message.contains(row.message) == true)
+    }
+}
