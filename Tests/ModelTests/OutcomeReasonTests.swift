@@ -47,6 +47,28 @@ import Testing
         #expect(throws: CodecError.self) { try OutcomeReason(decoding: encoded(513)) }
     }
 
+    @Test func `a checkpoint and a start have fixed bytes, and fit beside the longest outputs`()
+        throws
+    {
+        var outputs = AttemptOutputs()
+        outputs.checkpoint = Checkpoint(
+            token: FencingToken(generation: .max, index: .max), sequence: Checkpoint.finalSequence,
+            tree: try Self.tree(1), time: WallTime(milliseconds: 1_800_000_000_000))
+        let start = CheckpointStart(time: WallTime(milliseconds: 5), caveat: .unconfirmed)
+        let stored =
+            "x\0c4294967295:\(UInt64.max):281474976710656:1800000000000:"
+            + "\(String(repeating: "01", count: 32)):\(UInt64.max):\(UInt64.max)\0b5:unconfirmed"
+        #expect(OutcomeReason("x", outputs: outputs, start: start).bytes == Array(stored.utf8))
+        #expect(OutcomeReason(stored: "\0b:").start == CheckpointStart(time: nil))
+        // Files that could not be stored have no tree.
+        outputs.log = try Self.tree(2)
+        outputs.failure = String(repeating: "x", count: OutcomeReason.failureSizeBytesMax)
+        let longest = OutcomeReason(
+            String(repeating: "x", count: 512), outputs: outputs, start: start)
+        let read = try OutcomeReason(decoding: longest.encoded)
+        #expect(read.outputs == outputs && read.start == start)
+    }
+
     // MARK: The bytes that version 0.2.0 wrote
 
     @Test(
