@@ -83,6 +83,7 @@ struct ScenarioOptions: ParsableArguments {
         scenario.hasRetries = seed % 4 == 2
         scenario.drainChance = 0.3
         scenario.limitChance = 0.2
+        scenario.preemptionChance = 0.3
         scenario.hasTimedWork = !untimed
         scenario.signatures = signatures
         scenario.mutation = mutation

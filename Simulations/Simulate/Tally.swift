@@ -29,6 +29,8 @@ struct Tally: Encodable {
     var files: [String: Int] = [:]
     /// How often each thing happened with arrays and dependencies.
     var arrays: [String: Int] = [:]
+    /// How often each thing happened with kept room and preemption.
+    var sharing: [String: Int] = [:]
     /// How often each thing happened with clocks, start times and schedules.
     var time: [String: Int] = [:]
     var virtualSeconds = 0.0
@@ -70,6 +72,9 @@ struct Tally: Encodable {
         for (activity, count) in report.counts.arrays {
             arrays[activity.rawValue, default: 0] += count
         }
+        for (activity, count) in report.counts.sharing {
+            sharing[activity.rawValue, default: 0] += count
+        }
         for (activity, count) in report.counts.time { time[activity.rawValue, default: 0] += count }
         if let violation = report.violation {
             failures.append(
@@ -86,7 +91,13 @@ struct Tally: Encodable {
             + FileActivity.allCases.map { "\(files[$0.rawValue] ?? 0) \($0.rawValue)" }
             .joined(separator: ", ") + "\narrays: "
             + ArrayActivity.allCases.map { "\(arrays[$0.rawValue] ?? 0) \($0.rawValue)" }
-            .joined(separator: ", ") + timeText
+            .joined(separator: ", ") + sharingText + timeText
+    }
+
+    private var sharingText: String {
+        "\nsharing: "
+            + SharingActivity.allCases.map { "\(sharing[$0.rawValue] ?? 0) \($0.rawValue)" }
+            .joined(separator: ", ")
     }
 
     private var timeText: String {

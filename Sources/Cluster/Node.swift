@@ -125,7 +125,10 @@ package struct Node: Sendable {
         if schedules.hasWork, !isSuspended {
             perform(schedules.step(table, scheduleContext(at: now)), at: now, emit: emit)
         }
-        if scheduler.stealer.isPassNeeded { claimTasks(at: now, emit: emit) }
+        if scheduler.stealer.isPassNeeded {
+            claimTasks(at: now, emit: emit)
+            perform(scheduler.announceRoom(arrays, membership, at: now), at: now, emit: emit)
+        }
         if gate.hasCloses, !isSuspended {
             perform(gate.dueCloses(lock, table, membership, at: now), at: now, emit: emit)
         }
@@ -143,7 +146,7 @@ package struct Node: Sendable {
         next.bringForward(to: images.nextDeadline)
         next.bringForward(to: limits.nextDeadline)
         next.bringForward(to: clock.nextDeadline)
-        next.bringForward(to: scheduler.stealer.nextPass)
+        next.bringForward(to: scheduler.nextDeadline)
         next.bringForward(to: arrays.nextDeadline)
         next.bringForward(to: schedules.nextDeadline)
         return next
@@ -214,7 +217,7 @@ package struct Node: Sendable {
             perform(expired(timer, at: now), at: now, emit: emit)
         }
         if isDue(clock.agreement.nextStep) { checkClocks(at: now, emit: emit) }
-        if isDue(scheduler.stealer.nextPass) { scheduler.wake() }
+        if isDue(scheduler.nextDeadline) { scheduler.wake() }
         arrays.deadlineReached(at: now)
     }
 
@@ -350,7 +353,8 @@ package struct Node: Sendable {
                 mayAsk: mayAsk, mayClaim: lifecycle.takesWork, supervisor, arrays, table,
                 membership, clock.wall, at: now)
         else { return }
-        while let close = scheduler.advance(&round, arrays, table, membership, at: now) {
+        while let close = scheduler.advance(&round, arrays, table, membership, localInputs, at: now)
+        {
             lock(close, at: now, emit: emit)
         }
         perform(round.request, at: now, emit: emit)

@@ -166,6 +166,22 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --priority -5 true
                 """#),
         OptionSample(
+            testDescription: "a preemptible task",
+            request: #"""
+                {"command":["true"],"priority":-5,"preemptible":true}
+                """#,
+            wire: #"""
+                JgEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHQwEJVAEB
+                """#,
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"grace_seconds":10,"memory":67108864,\#
+                "network":"none","on_partition":"rerun","pids":4096,"preemptible":true,\#
+                "priority":-5,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --priority -5 --preemptible true
+                """#),
+        OptionSample(
             testDescription: "download patterns",
             request: #"""
                 {"command":["true"],"files":{"download":["out/*.csv"]}}

@@ -38,6 +38,7 @@ import Testing
         case .forfeited:
             let lease = rig.now + .seconds(5)
             rig.lockSays(.sessionOpened(SessionID(77), kept: [], leaseUntil: lease))
+        case .preempted: Issue.record("PreemptionTests provokes this")
         case .outOfMemory, .displaced, .filledDisk, .tooManyProcesses:
             Issue.record("only the runner decides on \(cause)")
         }

@@ -5,17 +5,16 @@ import Testing
 
 /// A large task among small ones that keep coming.
 @Suite struct KeptRoomTests {
-    @Test func `small tasks go first for a minute, then room is kept for the large one`() throws {
+    @Test func `small tasks go first for a while, then room is kept for the large one`() throws {
         let node = BusyNode(service: .seconds(8))
         let seconds = try #require(node.secondsUntilLarge(within: .seconds(600)))
-        #expect((60...70).contains(seconds))
+        #expect((30...40).contains(seconds))
     }
 
-    /// Turns get longer until what runs can end in one.
-    @Test func `where small tasks run for long, the large one waits in proportion`() throws {
+    @Test func `the large one waits no longer than the small tasks run`() throws {
         let node = BusyNode(service: .seconds(600))
         let seconds = try #require(node.secondsUntilLarge(within: .seconds(36_000)))
-        #expect((600...6_000).contains(seconds))
+        #expect(seconds <= 600)
     }
 
     @Test func `nothing is kept where a service leaves no room anyway`() {
@@ -27,12 +26,12 @@ import Testing
 
     @Test func `room that is kept is free again once somebody else has the task`() {
         let node = BusyNode(service: .seconds(8))
-        #expect(node.secondsUntilLarge(within: .seconds(63)) == nil)
+        #expect(node.secondsUntilLarge(within: .seconds(33)) == nil)
         #expect(node.stealer.favored == BusyNode.large)
         let before = node.startedCount
         node.stealer.remove(BusyNode.large)
         #expect(node.stealer.isPassNeeded && node.stealer.favored == nil)
-        #expect(node.secondsUntilLarge(within: .seconds(66)) == nil)
+        #expect(node.secondsUntilLarge(within: .seconds(36)) == nil)
         #expect(node.startedCount > before)
     }
 
@@ -43,10 +42,10 @@ import Testing
         node.deny(retryAfter: .seconds(10))
         #expect(node.stealer.favored == nil)
         let before = node.startedCount
-        #expect(node.secondsUntilLarge(within: .seconds(75)) == nil)
+        #expect(node.secondsUntilLarge(within: .seconds(45)) == nil)
         #expect(node.startedCount >= before + 4)
         node.stealer.markHeld(BusyNode.large)
-        for seconds in 76..<600 {
+        for seconds in 46..<600 {
             // Now and then all cores are free at once, and the lock is asked again.
             if node.secondsUntilLarge(within: .seconds(seconds)) != nil {
                 node.deny(retryAfter: .seconds(10))
@@ -58,44 +57,30 @@ import Testing
     /// Other programs have taken memory that small tasks had reserved and not used.
     @Test func `room is kept no longer once the machine can't have it`() {
         let node = BusyNode(service: .seconds(8))
-        #expect(node.secondsUntilLarge(within: .seconds(63)) == nil)
+        #expect(node.secondsUntilLarge(within: .seconds(33)) == nil)
         #expect(node.stealer.favored == BusyNode.large)
         node.stealer.felt(MachinePressure(memoryAvailableBytes: 0, isDiskFull: false))
-        #expect(node.secondsUntilLarge(within: .seconds(64)) == nil)
+        #expect(node.secondsUntilLarge(within: .seconds(34)) == nil)
         #expect(node.stealer.favored == nil)
     }
 
-    /// What has just begun may end in time, and does not.
-    @Test func `room is not kept beyond the turn`() throws {
+    @Test func `room stays kept for as long as the tasks in the way run`() {
         let node = BusyNode(service: .seconds(8))
-        #expect(node.secondsUntilLarge(within: .seconds(59)) == nil)
+        #expect(node.secondsUntilLarge(within: .seconds(29)) == nil)
         node.service = .seconds(1_000_000)
-        #expect(node.secondsUntilLarge(within: .seconds(62)) == nil)
-        #expect(node.stealer.favored == BusyNode.large)
-        #expect(node.stealer.nextPass == .zero + .seconds(75))
-        #expect(node.secondsUntilLarge(within: .seconds(600)) == nil)
-        #expect(node.stealer.favored == nil)
+        #expect(node.secondsUntilLarge(within: .seconds(40)) == nil)
+        let before = node.startedCount
+        #expect(node.secondsUntilLarge(within: .seconds(3_600)) == nil)
+        #expect(node.stealer.favored == BusyNode.large && node.startedCount == before)
+        #expect(node.stealer.nextPass == nil)
     }
 
-    private func passed(after wait: Duration) -> PassedTask? {
-        PassedTask(BusyNode.large, BusyNode.capacity, waitingSince: .zero, at: .zero + wait)
-    }
-
-    @Test func `turns begin after a minute, and last for a quarter of what the task has waited`() {
-        let moment = Duration.nanoseconds(1)
-        #expect(passed(after: .seconds(60) - moment) == nil)
-        let first = passed(after: .seconds(60))
-        #expect(first == passed(after: .seconds(75) - moment))
-        #expect(first?.turn == 0 && first?.begin == .zero + .seconds(60))
-        #expect(first?.end == .zero + .seconds(75) && first?.lastingSince == .zero + .seconds(45))
-        let second = passed(after: .seconds(75))
-        #expect(second?.turn == 1 && second?.begin == first?.end)
-        #expect(second?.end == .zero + .milliseconds(93_750))
-    }
-
-    @Test func `each node is the first to have a turn in time`() {
-        let starts = [60, 75, 94, 118, 147].map { passed(after: .seconds($0))?.start(among: 5) }
-        #expect(Set(starts) == [0, 1, 2, 3, 4])
+    @Test(arguments: [(119, 1, 1), (120, 1, 2), (479, 1, 2), (480, 1, 3), (0, 5, 5), (7_680, 2, 6)])
+    func `more nodes join in as the wait grows`(seconds: Int, tasks: Int, nodes: Int) {
+        let passed = PassedTask(
+            task: BusyNode.large, resources: BusyNode.capacity, waited: .seconds(seconds),
+            count: tasks)
+        #expect(passed.keeperCount == nodes)
     }
 
     /// As many older ones as a look goes through fit as well, once the node is empty.
@@ -108,7 +93,7 @@ import Testing
                 task, resources: task == BusyNode.large ? BusyNode.capacity : KeptRoomTests.half,
                 at: .zero, generator: SeededGenerator(seed: 1))
         }
-        stealer.keepRoom(for: try #require(passed(after: .seconds(60))))
+        stealer.keepRoom(for: PassedTask(task: BusyNode.large, resources: BusyNode.capacity))
         stealer.release(BusyNode.capacity, reservedAfter: 0)
         let begun = stealer.beginPass(mayAsk: true, at: .zero + .seconds(61))
         var pass = try #require(begun)
@@ -127,7 +112,7 @@ import Testing
             at: .zero + time, generator: SeededGenerator(seed: 1))
     }
 
-    /// The numbers of those that a small task would go before which comes a minute later.
+    /// The numbers of those that a small task would go before which comes much later.
     private func passed(in queue: inout StealQueue, _ lead: Duration = PassedTask.lead) -> [UInt64]
     {
         insert(1 << 20, BusyNode.small, at: PassedTask.lead, into: &queue)
@@ -177,8 +162,8 @@ private final class BusyNode {
     /// How many were started.
     private(set) var startedCount = 0
     private var now = Instant.zero
-    /// When those began that run, and when they end.
-    private var running: [(begin: Instant, end: Instant)] = []
+    /// When those end that run.
+    private var running: [Instant] = []
     /// What never ends.
     private var services = Resources.zero
 
@@ -191,7 +176,7 @@ private final class BusyNode {
                 self.services = self.services + BusyNode.small
             } else {
                 // They end one after the other.
-                running.append((now, now + service * (core + 1) / 4))
+                running.append(now + service * (core + 1) / 4)
             }
         }
         offer(BusyNode.large, BusyNode.capacity)
@@ -211,15 +196,15 @@ private final class BusyNode {
     func secondsUntilLarge(within limit: Duration) -> Double? {
         while now - .zero < limit {
             now = now + .milliseconds(250)
-            for task in running where task.end <= now {
+            for end in running where end <= now {
                 stealer.release(BusyNode.small, reservedAfter: 0)
             }
-            running.removeAll { $0.end <= now }
+            running.removeAll { $0 <= now }
             while let task = choose() {
                 if task == BusyNode.large { return (now - .zero) / .seconds(1) }
                 stealer.remove(task)
                 stealer.reserve(BusyNode.small)
-                running.append((now, now + service))
+                running.append(now + service)
                 startedCount += 1
                 offerSmall()
             }
@@ -231,9 +216,7 @@ private final class BusyNode {
     private func choose() -> TaskID? {
         guard var pass = stealer.beginPass(mayAsk: true, at: now) else { return nil }
         for passed in stealer.passedTasks(in: pass, at: now) {
-            let needed = running.reduce(services + passed.resources) { sum, task in
-                task.begin <= passed.lastingSince ? sum + BusyNode.small : sum
-            }
+            let needed = services + passed.resources
             if needed.fits(within: BusyNode.capacity) { stealer.keepRoom(for: passed) }
         }
         return stealer.next(of: &pass, at: now)?.task

@@ -184,7 +184,7 @@ import Testing
         var cause: EndCause?
         var isLie: Bool
         var testDescription: String {
-            "\(state) \(command) ran \(ran ?? -1) told \(told ?? -1) \(cause?.rawValue ?? "")"
+            "\(state) \(command) ran \(ran ?? -1) told \(told ?? -1) \(cause?.text ?? "")"
         }
     }
 

@@ -17,6 +17,8 @@ package struct Checker: Sendable {
     private var timedOutCodes: [TaskID: Set<Int32>] = [:]
     /// The tasks of which an attempt gave way to a reservation.
     private var displaced: Set<TaskID> = []
+    /// The attempts that were preempted, and so count towards no limit.
+    private var uncounted: Set<ContainerID> = []
     private var outcomes: [TaskID: TaskState] = [:]
     private var lockTables: [FencingToken: (digest: UInt64, node: String)] = [:]
     private var entries: [FencingToken: (term: UInt64, print: UInt64, node: String)] = [:]
@@ -126,7 +128,9 @@ package struct Checker: Sendable {
         attemptsMax: Int? = nil
     ) {
         starts[id.task, default: []].insert(id)
-        if let attemptsMax, let count = starts[id.task]?.count, count > attemptsMax {
+        if let attemptsMax, let count = starts[id.task]?.subtracting(uncounted).count,
+            count > attemptsMax
+        {
             fail("task \(id.task) ran \(count) times; the limit is \(attemptsMax)", at: time)
         }
         if !isOver, let last = started[id.task], last > id.token {
@@ -150,6 +154,9 @@ package struct Checker: Sendable {
         live[id.task, default: []].append((id, node))
     }
 
+    /// A node has decided to stop an attempt for another task.
+    package mutating func preempted(_ id: ContainerID) { uncounted.insert(id) }
+
     /// A program stands still with its machine; it counts again once it goes on.
     package mutating func suspended(_ id: ContainerID, on node: String) {
         live[id.task]?.removeAll { $0.id == id && $0.node == node }
@@ -168,7 +175,7 @@ package struct Checker: Sendable {
         case nil, .outOfMemory, .filledDisk, .tooManyProcesses:
             exitCodes[id.task, default: []].insert(exit.code)
         case .timedOut: timedOutCodes[id.task, default: []].insert(exit.code)
-        case .canceled, .handedBack, .drained, .withdrawn, .forfeited: break
+        case .canceled, .handedBack, .drained, .withdrawn, .forfeited, .preempted: break
         }
         completions[id.task, default: 0] += 1
     }

@@ -221,6 +221,7 @@ package struct Trace {
         case .claimsRequested(let count): UInt64(count) << 8 | 54
         case .claimGranted(let id, let token): id.value.low ^ token.index << 8 ^ 55
         case .claimDenied(let id): id.value.low ^ 56
+        case .preempted(let stop): stop.victim.task.value.low ^ stop.task.value.low << 8 ^ 63
         case .leaseLapsed(let session): session.value ^ 57
         case .leaseExtended(let session, let until):
             session.value ^ UInt64(bitPattern: until.nanoseconds)

@@ -78,8 +78,8 @@ extension World {
     func checkMove(of id: ContainerID, on machine: Machine) {
         counts.drainMoves += 1
         guard !drains.isForced, let task = machine.node?.task(id.task), task.token == id.token,
-            !task.spec.runsAgain(
-                after: .loss, AttemptCount(used: UInt32(task.attempt), failures: 0))
+            case let used = task.attempt - task.attempts.count(where: { $0.preemptedFor != nil }),
+            !task.spec.runsAgain(after: .loss, AttemptCount(used: UInt32(used), failures: 0))
         else { return }
         checker.fail("\(machine.name) was drained of \(id), which may not run again", at: now)
     }

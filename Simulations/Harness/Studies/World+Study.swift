@@ -73,6 +73,7 @@ extension World {
             run.tasks[number].ended = job.ended.map { $0 - start }
         }
         run.spans = log.spans(from: start, until: now) { clients.number(of: $0) }
+        run.preemptions = log.preemptions(from: start) { clients.number(of: $0) }
         run.claimLatencies = log.claims.filter { $0.asked >= start + run.warmUpEnd }
             .map { Double($0.latency) / 1e9 }
         run.end = now - start

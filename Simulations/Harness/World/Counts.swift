@@ -58,6 +58,8 @@ package struct Counts: Sendable {
     package var files: [FileActivity: Int] = [:]
     /// What happened with arrays and dependencies, by kind.
     package var arrays: [ArrayActivity: Int] = [:]
+    /// What happened with kept room and preemption, by kind.
+    package var sharing: [SharingActivity: Int] = [:]
     /// What happened with clocks, start times and schedules, by kind.
     package var time: [TimeActivity: Int] = [:]
 }

@@ -17,6 +17,22 @@ struct StudyLog {
     private var asked: [Int: Int64] = [:]
     /// When each claim was asked for, and how long its answer took.
     private(set) var claims: [(asked: Int64, latency: Int64)] = []
+    /// Which task was stopped for which, and when.
+    private var stops: [(victim: TaskID, winner: TaskID, time: Int64)] = []
+
+    mutating func preempted(_ victim: TaskID, for winner: TaskID, at now: Int64) {
+        stops.append((victim, winner, now))
+    }
+
+    /// All preemptions in their order.
+    func preemptions(from start: Int64, number: (TaskID) -> Int?) -> [StudyRun.Preemption] {
+        stops.compactMap { stop in
+            guard let victim = number(stop.victim), let winner = number(stop.winner) else {
+                return nil
+            }
+            return StudyRun.Preemption(victim: victim, winner: winner, time: stop.time - start)
+        }
+    }
 
     mutating func began(_ id: ContainerID, on node: Int, work: Duration, at now: Int64) {
         running[id] = Execution(

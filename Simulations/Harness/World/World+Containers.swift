@@ -47,6 +47,7 @@ extension World {
             checkInputs(of: spec, id, on: machine)
             checkRoom(for: id, on: machine)
             checkDevices(of: id, on: machine)
+            checkCapacity(for: spec, id, on: machine)
             counts.creates += 1
             checker.created(id, on: machine.name, at: now)
         }

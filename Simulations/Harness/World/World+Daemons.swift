@@ -51,6 +51,7 @@ extension World {
             name: nodeName(of: machine), advertise: machine.address,
             capacity: scenario.capacity(of: machine.index))
         devices.equip(&configuration)
+        sharing.equip(&configuration)
         machine.offer = (configuration.capacity.counts, configuration.devices)
         configuration.architecture = software.architecture(of: machine.index)
         configuration.profile = scenario.profile

@@ -13,11 +13,13 @@ extension World {
             noteClaimRequest(by: machine)
             checkMayClaim(machine)
             checkLimits(ofClaimsBy: machine)
+            noteKeptRoom(on: machine)
             if isStudy { log.asksForClaims(machine.index, at: now) }
         case .claimGranted(let task, let token):
             counts.grants += 1
             noteGrant(ContainerID(task: task, token: token), to: machine)
             noteClaim(ContainerID(task: task, token: token), by: machine)
+            noteKeptRoom(at: ContainerID(task: task, token: token), on: machine)
             checkDataDelay(ofGrant: task, to: machine)
             noteCheckpointGrant(ContainerID(task: task, token: token), to: machine)
             clients.claimed(task, at: now)
@@ -38,6 +40,7 @@ extension World {
             {
                 checker.fail("\(machine.name) measured the stage \(stage) of \(id) twice", at: now)
             }
+        case .preempted(let stop): checkPreemption(stop, on: machine)
         case .leaseLapsed:
             counts.lapses += 1
         case .lockLeader(let leader):

@@ -68,6 +68,7 @@ extension World {
         let share = World.longTaskShares[clients.random.index(below: World.longTaskShares.count)]
         clients.longTaskShare = scenario.longTaskShare ?? share
         devices.draw(for: scenario)
+        sharing.draw(for: scenario)
         guard scenario.features >= .files else { return }
         files.draw(for: scenario)
         // Software would not fit into a tight budget.
@@ -142,6 +143,8 @@ extension World {
     /// Plans a job's submission and what its client does afterwards; returns its number.
     @discardableResult
     func plan(_ job: Job, at due: Int64) -> Int {
+        var job = job
+        sharing.equip(&job.spec, for: scenario)
         let number = clients.add(job)
         queue.insert(.client(.submit(number)), at: due)
         if job.leavesTrees {

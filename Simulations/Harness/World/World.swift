@@ -70,6 +70,7 @@ package final class World {
     var checkpointLedger = CheckpointLedger()
     var clients: Clients
     var devices: DeviceWorkload
+    var sharing: SharingWorkload
     var files: FileWorkload
     var arrays: ArrayWorkload
     var timed: TimeWorkload
@@ -130,6 +131,7 @@ package final class World {
         clients = Clients(seed: seeds.next())
         library = ImageLibrary(seed: scenario.seed)
         devices = DeviceWorkload(seed: scenario.seed)
+        sharing = SharingWorkload(seed: scenario.seed)
         files = FileWorkload(seed: scenario.seed)
         arrays = ArrayWorkload(seed: scenario.seed)
         timed = TimeWorkload(seed: scenario.seed)

@@ -9,7 +9,9 @@ struct QueueHint {
     /// Waits that every task passes through, and that are told only if two looks in a row find them.
     private static let passingKinds = ["turn", "fetch"]
     /// Waits that are normal for the other members of an array that runs.
-    private static let busyKinds = ["turn", "fetch", "no_room", "array_limit", "user_limit"]
+    private static let busyKinds = [
+        "turn", "fetch", "no_room", "kept_room", "array_limit", "user_limit",
+    ]
 
     /// What the user was told last.
     private var told: WaitView?
@@ -51,7 +53,7 @@ struct QueueHint {
         if Self.passingKinds.contains(wait.kind), lastKind != wait.kind { return nil }
         guard wait.reason != told?.reason else { return nil }
         told = wait
-        let hasDetails = ["turn", "no_room"].contains(wait.kind)
+        let hasDetails = ["turn", "no_room", "kept_room"].contains(wait.kind)
         return wait.text + (hasDetails ? "; see: client why \(task.id)" : "")
     }
 }

@@ -201,7 +201,7 @@ struct TaskEvent: Codable, Hashable {
             guard ["lost", "canceled", "failed", "complete"].contains(attempt.state) else {
                 continue
             }
-            var end = event(attempt.state, at: attempt.ended)
+            var end = event(attempt.shownState, at: attempt.ended)
             end.exitCode = attempt.exitCode
             end.reason = attempt.reason.isEmpty ? nil : attempt.reason
             events.append(end)

@@ -69,7 +69,7 @@ struct StatusPage {
     /// `client why` adds each node's reason, and the task's place in the queue.
     private var waitFields: [Field] {
         guard let wait = task.shownWait else { return [] }
-        let hasDetails = ["turn", "no_room", "no_eligible_node"].contains(wait.kind)
+        let hasDetails = ["turn", "no_room", "kept_room", "no_eligible_node"].contains(wait.kind)
         return StatusPage.fields(of: wait)
             + [("Details", hasDetails ? command("why", shortID) : nil)]
     }
@@ -120,7 +120,7 @@ struct StatusPage {
             let end = attempt.state == "running" ? now : WallTime(api: attempt.ended)
             let time = WallTime(api: attempt.started).flatMap { start in end.map { $0 - start } }
             table.rows.append([
-                "\(attempt.attempt)", attempt.state, attempt.exitCode.map { "\($0)" } ?? "-",
+                "\(attempt.attempt)", attempt.shownState, attempt.exitCode.map { "\($0)" } ?? "-",
                 attempt.node, attempt.token, time.map(DurationText.precise) ?? "-",
                 attempt.reason.isEmpty ? "-" : attempt.reason,
             ])

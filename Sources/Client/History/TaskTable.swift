@@ -48,7 +48,8 @@ enum TaskTable {
             }
             table.rows.append(
                 [
-                    "\(attempt.attempt)", attempt.state, attempt.exitCode.map { "\($0)" } ?? "-",
+                    "\(attempt.attempt)", attempt.shownState,
+                    attempt.exitCode.map { "\($0)" } ?? "-",
                     attempt.node, attempt.token,
                 ] + times + [attempt.reason.isEmpty ? "-" : attempt.reason])
         }

@@ -30,6 +30,7 @@ struct TaskArguments: ParsableArguments {
     @Option(for: \.gpus) var gpus: String?
     @Option(for: \.resources) var resources: [String]
     @Option(for: \.priority, parsing: .unconditional) var priority: String?
+    @Flag(for: \.preemptible) var preemptible: Bool
     @Option(for: \.notBefore) var notBefore: String?
 
     func read(into spec: inout SpecView) throws {
@@ -55,6 +56,7 @@ struct TaskArguments: ParsableArguments {
         try spec.set(\.gpus, from: gpus)
         try spec.set(\.resources, from: resources)
         try spec.set(\.priority, from: priority)
+        try spec.set(\.preemptible, from: preemptible)
         try spec.set(\.notBefore, from: try StartTime.resolve(notBefore))
         if tty, let size = Terminal.sizeHere { spec.terminal = size }
     }

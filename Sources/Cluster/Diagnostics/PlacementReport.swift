@@ -13,8 +13,7 @@ struct PlacementReport {
     let membership: Membership
     let members: [NodeStatus]
     let scheduler: Scheduler
-    /// The task or array for which this node keeps room.
-    let favored: TaskID?
+    let room: RoomReport
     let images: ImageReplica
     let isLeaseHeld: Bool
     /// Whether this node is neither starting, stopping nor being drained.
@@ -112,12 +111,19 @@ struct PlacementReport {
     /// Why a task that some member can run is still queued.
     var roomOrTurn: WaitReason {
         let candidates = reachable.filter { obstacles(on: $0).isEmpty }
+        let ids = candidates.map(\.id)
+        let wait = room.wait(forRoomOn: ids) ?? roomOrTurn(among: candidates)
+        return room.addingPreemption(to: wait, members: ids)
+    }
+
+    private func roomOrTurn(among candidates: [NodeStatus]) -> WaitReason {
         let open = candidates.filter { shortage(on: $0) == nil }
         let local = candidates.first { $0.id == node }
         // What peers can't see of this node's room, this node can't see of theirs.
         let hidden = local.flatMap { reservedShortage(on: $0) == nil ? localShortage : nil }
         let detail = hidden.map { " (\(local?.name ?? "this node"): \($0))" } ?? ""
         guard !open.isEmpty else {
+            if let wait = room.wait(behindRoomOn: candidates.map(\.id)) { return wait }
             return WaitReason(
                 .noRoom, "no node has room for the task\(detail)",
                 remedy: "wait for running tasks to end, or add a node")
@@ -132,6 +138,7 @@ struct PlacementReport {
 
     /// What the reachable holder of a claimed task is fetching.
     var preparation: WaitReason? {
+        if let wait = room.waitForVictims { return wait }
         guard let holder = record.latestAttempt?.node, let work = fetching(on: holder) else {
             return nil
         }
@@ -170,11 +177,9 @@ struct PlacementReport {
             : "the node \(ObstacleSummary.predicate(reasons))"
         let all = shared + [obstacle].compactMap { $0 }
         guard all.isEmpty else { return all.joined(separator: "; also, ") }
+        if room.keepsRoom(member.id) { return "the node keeps room for the task" }
         guard member.id == node else { return verdict(onEligiblePeer: member) }
         guard isLeaseHeld else { return "the node has no lease: the lock's voters do not answer" }
-        if favored == record.spec.owningArray ?? record.id {
-            return "the node has no room yet, and takes no other task until this one fits"
-        }
         return shortage(on: member) ?? "the node may take the task at any moment"
     }
 
@@ -187,6 +192,9 @@ struct PlacementReport {
 
     /// Why a member has no room for the task; `nil` if it has, as far as is known.
     private func shortage(on member: NodeStatus) -> String? {
+        if let other = room.rival(on: member.id) {
+            return "the node keeps room for task \(other.id), which comes first"
+        }
         if let shortage = reservedShortage(on: member) { return shortage }
         guard member.id != node else { return localShortage }
         return troubles(of: member)?.first(where: \.isShortage).map { "the node \($0.predicate())" }
@@ -213,9 +221,6 @@ struct PlacementReport {
     /// What only this node knows about its own free resources.
     private var localShortage: String? {
         let stealer = scheduler.stealer
-        if let favored, favored != record.spec.owningArray ?? record.id {
-            return "the node is keeping room for task \(favored), which has waited longer"
-        }
         if stealer.isBlockedByOveruse(record.demand(on: node, membership)) {
             return "the node has no room: its running tasks use more than they reserve"
         }
@@ -235,6 +240,9 @@ struct PlacementReport {
     private func progress(on holder: NodeID) -> String {
         if record.latestAttempt?.isStoringOutputs == true {
             return "the program has exited, and the node is storing its outputs"
+        }
+        if room.waitForVictims != nil {
+            return "the node has the task, and waits for the tasks that it preempts to end"
         }
         return fetching(on: holder).map { "the node has the task, and \($0)" }
             ?? "the node has the task"

@@ -47,7 +47,7 @@ enum StatusReport {
             id: record.id, state: record.state, spec: record.spec,
             node: isQueued ? nil : attempt?.node,
             exit: record.outcome?.exit ?? (isQueued ? nil : attempt?.reportedExit),
-            attempt: attempt.map { Int($0.count.used) } ?? 0,
+            attempt: attempt.map(record.number) ?? 0,
             isCancelRequested: record.isCancelRequested,
             isUnconfirmed: record.state.isTerminal && record.outcome == nil,
             submitted: record.submitted, reason: reason.message)
@@ -75,12 +75,12 @@ enum StatusReport {
             !row.phase.isTerminal
             && (row.token != record.latestAttempt?.token || record.outcome != nil)
         return AttemptStatus(
-            number: Int(row.count.used), token: row.token, node: row.node,
+            number: record.number(of: row), token: row.token, node: row.node,
             nodeName: membership.member(row.node)?.name, phase: isOvertaken ? .lost : row.phase,
             exit: row.reportedExit, claimed: row.claimed, started: row.started, ended: row.ended,
             reason: isOvertaken
                 ? "its node was lost before it reported an exit" : row.reason.message,
-            start: row.reason.start)
+            start: row.reason.start, preemptedFor: row.reason.preempted?.task)
     }
 }
 

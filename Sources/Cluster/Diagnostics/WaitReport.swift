@@ -227,11 +227,17 @@ package struct WaitReport {
         let array = arrays.report(record.id)
         let members = StatusReport.members(
             membership, lock, scheduler.holders, isActive: takesWork, ownTroubles: ownTroubles)
+        let record = array?.requeuedChunk.flatMap(table.chunkRow) ?? record
+        let room = RoomReport(
+            record: record,
+            favored: scheduler.stealer.kept.map { (arrays.owner(of: $0.task), $0.level) },
+            holders: scheduler.holders, table: table, membership: membership,
+            now: now.map(clock.wall.time))
         return PlacementReport(
-            record: array?.requeuedChunk.flatMap(table.chunkRow) ?? record,
+            record: record,
             arrayObstacle: array?.obstacle, membership: membership,
             members: members, scheduler: scheduler,
-            favored: scheduler.stealer.favored.map { arrays.owner(of: $0) },
+            room: room,
             images: images, isLeaseHeld: missingLease == nil,
             takesWork: takesWork, ownTroubles: ownTroubles, stuckCount: stuckCount)
     }

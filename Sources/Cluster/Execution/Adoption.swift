@@ -26,6 +26,7 @@ enum Adoption {
         }
         var allocation = Allocation(adopting: container, row, record.spec, context)
         allocation.claim.spec.checkpoint?.start = record.lastCheckpoint(of: row)
+        allocation.claim.preemptionCount = record.preemptionCount(before: id.token)
         // It may hold more devices than it asked for, if its record was unreadable.
         allocation.claim.spec.resources.counts =
             mutation.isOn(.forgetsInheritedCounts)

@@ -10,6 +10,10 @@ struct Claim: Sendable {
     var spec: TaskSpec
     /// The number of this attempt.
     let count: AttemptCount
+    /// How often the task was preempted before.
+    var preemptionCount: UInt32 = 0
+    /// The containers that must end before its own is created.
+    var preemptions: [Preemption] = []
 }
 
 /// A claim that this node holds, and the state of the container that runs under it.
@@ -73,7 +77,7 @@ struct Allocation: Sendable {
     ///
     /// One that a forced drain stops for good keeps its outputs.
     var isHandedBack: Bool {
-        endCause == .handedBack || endCause == .withdrawn
+        endCause == .handedBack || endCause == .withdrawn || endCause?.preemptor != nil
             || (endCause == .drained || endCause == .displaced) && runsAgain(after: .loss)
     }
 

@@ -165,7 +165,7 @@ struct AttemptEndings: Sendable {
             case _ where !outputs.trees.isEmpty: .supervisor(.removeOnceStored(id))
             // If the cause could not be recorded, a restarted daemon would take the container's
             // exit for the program's own, or for a success.
-            case .forfeited, .handedBack, .drained, .withdrawn, .canceled, .timedOut:
+            case .forfeited, .handedBack, .drained, .withdrawn, .canceled, .timedOut, .preempted:
                 .container(id, .remove)
             }
         var outputs = outputs

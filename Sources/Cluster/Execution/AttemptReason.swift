@@ -21,6 +21,10 @@ enum AttemptReason {
         "stopped because the node had nearly run out of process IDs, and this task had the most "
         + "processes and threads; start fewer, or limit them with --pids"
 
+    static let victimsLinger = "the tasks that were preempted for it have not ended"
+
+    static func gaveWay(to task: TaskID) -> String { "gave way to task \(task) before it started" }
+
     static func creationTimedOut(after limit: Duration) -> String {
         "the container was not created within \(Int(limit.seconds)) s: a volume or "
             + "disk on its node may be unresponsive"

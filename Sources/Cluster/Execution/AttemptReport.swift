@@ -42,6 +42,7 @@ struct AttemptReport {
             ended(.loss, as: .lost, exit: exit, reason: AttemptReason.nodeLeft)
         case .withdrawn:
             neverRan(reason: AttemptReason.nodeDrained, backoff: .zero)
+        case .preempted(let task): preempted(for: task)
         case .drained:
             ended(.loss, as: .lost, exit: exit, reason: AttemptReason.nodeDrained)
         case .canceled:
@@ -76,6 +77,7 @@ struct AttemptReport {
             neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
         case .withdrawn:
             neverRan(reason: AttemptReason.nodeDrained, backoff: .zero)
+        case .preempted(let task): preempted(for: task)
         case .canceled:
             close(.canceled, exit: nil, reason: reason)
         case .timedOut, .handedBack, .drained, .outOfMemory, .displaced, .filledDisk,
@@ -106,6 +108,15 @@ struct AttemptReport {
     }
 
     // MARK: Endings
+
+    /// Whatever its exit code, the attempt is not counted, as if it had never run.
+    private func preempted(for task: TaskID) -> Ending {
+        guard allocation.started != nil else {
+            return neverRan(reason: AttemptReason.gaveWay(to: task), backoff: .zero)
+        }
+        let cause = OutcomeReason.Preempted(for: task, count: allocation.claim.preemptionCount &+ 1)
+        return neverRan(reason: cause.text, backoff: .zero)
+    }
 
     private func failed(_ exit: ExitStatus, reason: String) -> Ending {
         let isOutOfMemory = exit.wasOutOfMemory && reason.isEmpty

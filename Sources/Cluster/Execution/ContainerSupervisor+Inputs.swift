@@ -15,6 +15,10 @@ extension ContainerSupervisor {
         case signal(ContainerID, Int32)
         /// Start the task's container if it only waited for the disk.
         case startIfReady(TaskID)
+        /// Stop a container for another task, unless it is ending anyway.
+        indirect case preempt(Preemption)
+        /// Create a container that waits for preempted ones, if they have ended.
+        case createIfRoom(ContainerID)
         /// Remove an exited container once its exit is on disk.
         case removeOnceStored(ContainerID)
         /// Go on with an exited program's outputs: this is its last checkpoint.
@@ -33,6 +37,8 @@ extension ContainerSupervisor {
         case graceEnded(ContainerID)
         /// The runner should have created the container, or failed, by now.
         case creationOverdue(ContainerID)
+        /// The containers that were preempted for it should have ended by now.
+        case roomOverdue(ContainerID)
         /// The task has used up its run time.
         case timedOut(ContainerID)
         /// The store should have stored the outputs by now.

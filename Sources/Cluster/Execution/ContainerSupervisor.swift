@@ -22,6 +22,7 @@ struct ContainerSupervisor: Sendable {
     private var inherited: InheritedContainers
     private var devices: DevicePool
     private var waits = CreationWaits()
+    private var roomWaits = RoomWaits()
     private var endings: AttemptEndings
     private var reaper = ContainerReaper()
 
@@ -47,6 +48,8 @@ struct ContainerSupervisor: Sendable {
         case .forfeit(let id): endings.forfeit(id, table) ?? forfeit(id, context, table)
         case .signal(let id, let signal): send(signal, to: id)
         case .startIfReady(let task): startIfReady(task, context, table)
+        case .preempt(let preemption): preempt(preemption, context, table)
+        case .createIfRoom(let id): createIfRoom(id, context)
         case .removeOnceStored(let id): reaper.add(id, table)
         case .checkpointTaken(let id, let last): endings.checkpointTaken(id, last, context)
         case .outputsStored(let id, let outputs): endings.stored(id, outputs, context)
@@ -96,6 +99,7 @@ struct ContainerSupervisor: Sendable {
         switch timer {
         case .graceEnded(let id): live(id) == nil ? [] : [.container(id, .kill)]
         case .creationOverdue(let id): creationOverdue(id, context, table, membership)
+        case .roomOverdue(let id): roomOverdue(id, context, table, membership)
         case .timedOut(let id): end(id, because: .timedOut, context, table)
         case .storeOverdue(let id): endings.storeOverdue(id, context)
         case .copyOverdue(let id): endings.endCopyWait(id)
@@ -140,6 +144,9 @@ struct ContainerSupervisor: Sendable {
         }
     }
 
+    /// A container's resources are free: those that wait for preempted ones look again.
+    func roomFreed() -> [Action] { roomWaits.waiting.map { .supervisor(.createIfRoom($0)) } }
+
     /// This node's changes to a task are on disk: its exited containers can go.
     mutating func taskStored(_ task: TaskID, _ table: TaskTable) -> [Action] {
         reaper.reap(task, table)
@@ -183,6 +190,15 @@ struct ContainerSupervisor: Sendable {
         inherited.mayBeAlive || allocations.values.contains { $0.endCause == .forfeited }
     }
 
+    /// Whether any container may be stopped for another task.
+    var hasPreemptible: Bool { !roomWaits.stoppable.isEmpty }
+
+    /// Those containers, and those that are being preempted already.
+    var preemptible: [Allocation] {
+        roomWaits.stoppable.sorted().compactMap(live)
+            .filter { $0.endCause == nil || $0.endCause?.preemptor != nil }
+    }
+
     /// How many containers are stuck in creation.
     var stuckCount: Int { stuck.count }
 
@@ -221,7 +237,10 @@ struct ContainerSupervisor: Sendable {
             let report = AttemptReport(allocation, context)
             return [add(allocation), markEnded(allocation)] + report.lacks(error).actions
         }
-        guard devices.assign(claim.spec.resources.counts, to: claim.id) else {
+        // The victims' devices pass on once they have ended.
+        guard
+            !claim.preemptions.isEmpty || devices.assign(claim.spec.resources.counts, to: claim.id)
+        else {
             let ending = AttemptReport(allocation, context)
                 .neverRan(reason: AttemptReason.devicesInUse, backoff: RestartBackoff.delayMin)
             return [add(allocation), markEnded(allocation)] + ending.actions
@@ -269,11 +288,20 @@ struct ContainerSupervisor: Sendable {
     /// Stores an allocation; its resources stay reserved until its program has ended.
     private mutating func add(_ allocation: Allocation) -> Action {
         allocations[allocation.id] = allocation
+        if allocation.spec.isPreemptible || mutation.isOn(.preemptsAnyTask) {
+            roomWaits.admit(allocation.id)
+        }
         return .scheduler(.reserved(allocation.spec.resources))
     }
 
     private mutating func create(_ id: ContainerID, at now: Instant) -> [Action] {
         guard let allocation = allocations[id] else { return [] }
+        // Only now, so that nothing is stopped for a task whose inputs can't be fetched.
+        guard allocation.claim.preemptions.isEmpty else {
+            allocations[id]?.claim.preemptions = []
+            let victims = allocation.claim.preemptions.compactMap { live($0.victim) }
+            return roomWaits.begin(allocation.claim, victims: victims, at: now)
+        }
         allocations[id]?.isCreateRequested = true
         return [
             .timer(.supervisor(.creationOverdue(id)), due: now + allocation.creationTimeMax),
@@ -347,6 +375,41 @@ struct ContainerSupervisor: Sendable {
         return []
     }
 
+    // MARK: Preemption
+
+    private mutating func preempt(
+        _ preemption: Preemption, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        guard let victim = live(preemption.victim), victim.endCause == nil else { return [] }
+        return [.observe(.preempted(preemption))]
+            + end(victim.id, because: .preempted(for: preemption.task), context, table)
+    }
+
+    private mutating func createIfRoom(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
+        guard let victims = roomWaits.victims(of: id), let allocation = live(id),
+            victims.allSatisfy({ live($0) == nil && stuck[$0] == nil })
+                || mutation.isOn(.startsBesideVictims)
+        else { return [] }
+        roomWaits.endWait(of: id)
+        guard devices.assign(allocation.spec.resources.counts, to: id) else {
+            let ending = AttemptReport(allocation, context)
+                .neverRan(reason: AttemptReason.devicesInUse, backoff: RestartBackoff.delayMin)
+            return [markEnded(allocation)] + ending.actions
+        }
+        return create(id, at: context.now)
+    }
+
+    /// A victim hangs, perhaps on a network volume: nothing waits for it again.
+    private mutating func roomOverdue(
+        _ id: ContainerID, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
+    ) -> [Action] {
+        guard let victims = roomWaits.victims(of: id), let allocation = live(id) else { return [] }
+        for victim in victims { roomWaits.forget(victim) }
+        let reason = AttemptReason.victimsLinger
+        return [.notice(.warning, "task \(id.task): \(reason)"), markEnded(allocation)]
+            + vanished(allocation, reason, pausesNode: false, context, table, membership)
+    }
+
     // MARK: Stopping
 
     /// Decides that a container must end; the first cause stands, except against a lost lease.
@@ -390,7 +453,7 @@ struct ContainerSupervisor: Sendable {
         _ allocation: Allocation, because cause: EndCause, _ context: ExecutionContext,
         _ table: TaskTable
     ) -> [Action] {
-        if waits.remove(allocation.id) {
+        if waits.remove(allocation.id) || roomWaits.victims(of: allocation.id) != nil {
             let reason = AttemptReason.endedBeforeCreation
             return exited(allocation, ExitStatus(code: 125), failure: reason, context, table)
         }
@@ -430,6 +493,7 @@ struct ContainerSupervisor: Sendable {
         if allocation.isCreated { return end(id, because: .handedBack, context, table) }
         allocations[id]?.phase = .ended
         stuck[id] = allocation
+        roomWaits.forget(id)
         var actions = allocation.spec.files == nil ? [] : kill(id, because: .forfeited)
         var reason = AttemptReason.endedDuringCreation
         if allocation.endCause == nil {
@@ -445,6 +509,7 @@ struct ContainerSupervisor: Sendable {
     private mutating func markEnded(_ allocation: Allocation) -> Action {
         allocations[allocation.id]?.phase = .ended
         devices.release(allocation.id)
+        roomWaits.forget(allocation.id)
         return .scheduler(.released(allocation))
     }
 

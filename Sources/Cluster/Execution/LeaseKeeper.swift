@@ -118,7 +118,8 @@ struct LeaseKeeper: Sendable {
     static func giveBack(_ id: ContainerID, _ record: TaskRecord?) -> LockEvent {
         let record = record?.latestAttempt?.token == id.token ? record : nil
         if let outcome = record?.reportedOutcome { return .close(id.task, id.token, outcome) }
-        let end = record?.latestAttempt?.end ?? .loss
+        let isPreempted = record?.latestAttempt?.reason.preempted != nil
+        let end = isPreempted ? nil : record?.latestAttempt?.end ?? .loss
         return .release(id.task, id.token, after: end, notBefore: .zero)
     }
 }

@@ -39,6 +39,8 @@ package struct Timeline: Sendable {
         package let end: WallTime?
         /// Whether its node never reported the end.
         package let isEndEstimated: Bool
+        /// Whether it was stopped for another task.
+        package var isPreempted = false
 
         /// The task, or the chunk's array.
         package var task: TaskID { record.id }
@@ -120,10 +122,11 @@ package struct Timeline: Sendable {
             let end = row.ended ?? (isLast ? nil : rows[index + 1].claimed) ?? record.closed
             add(
                 Attempt(
-                    record: owner, chunk: chunk, node: row.node, number: Int(row.count.used),
+                    record: owner, chunk: chunk, node: row.node, number: record.number(of: row),
                     state: hasEnded && !row.phase.isTerminal ? .lost : row.phase.state,
                     start: start, end: hasEnded ? max(end ?? start, start) : nil,
-                    isEndEstimated: hasEnded && row.ended == nil))
+                    isEndEstimated: hasEnded && row.ended == nil,
+                    isPreempted: row.reason.preempted != nil))
         }
     }
 

@@ -98,6 +98,10 @@ struct Submission: Sendable {
         guard spec.hasProgram else {
             throw Refusal(.invalid, "the task has no command; give a program to run")
         }
+        guard !spec.isPreemptible || spec.restart != .never else {
+            throw Refusal(
+                .invalid, "a preemptible task must be able to run again; omit --restart never")
+        }
         guard spec.encoded.count <= TaskSpec.sizeBytesMax else {
             throw Refusal(
                 .invalid,

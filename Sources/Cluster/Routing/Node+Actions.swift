@@ -34,6 +34,7 @@ extension Node {
         case .scheduler(let event):
             troubleWatch.note(event, at: now)
             perform(scheduler.handle(event, at: now), at: now, emit: emit)
+            if case .released = event { perform(supervisor.roomFreed(), at: now, emit: emit) }
         case .yieldToData(let array, let chunks, let waited):
             guard let spec = table.record(array)?.spec else { break }
             perform(

@@ -90,7 +90,7 @@ extension Node {
             && gate.mayUseGrant(for: record) && run.isUsable
         let actions = scheduler.granted(
             claim, session, count, record, membership, isUsable: isUsable,
-            failure: failure
+            failure: failure, supervisor, table, at: clock.wall.time(at: now)
         ).map { schedules.addingDueTime(to: $0, table) }
         perform(scheduler.timeGrant(of: claim, at: now) + actions, at: now, emit: emit)
     }
@@ -98,7 +98,7 @@ extension Node {
     private mutating func denied(
         _ task: TaskID, _ denial: LockDenial, at now: Instant, emit: (NodeEffect) -> Void
     ) {
-        scheduler.denied(task)
+        scheduler.denied(task, at: now)
         emit(.observe(.claimDenied(task)))
         if case .heldBy(_, let token, _) = denial, let record = arrays.candidate(task, table) {
             perform(limitLedger.denied(record, heldAs: token, at: now), at: now, emit: emit)
@@ -183,7 +183,7 @@ extension Node {
         for claim in supervisor.claims(where: \.isLeaseBound) {
             supervisor(.forfeit(claim), at: now, emit: emit)
         }
-        scheduler.abandonClaims()
+        scheduler.abandonClaims(at: now)
         requireSession(at: now, emit: emit)
     }
 

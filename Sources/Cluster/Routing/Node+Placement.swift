@@ -11,6 +11,8 @@ extension Node {
         for task in tasks { reconsider(task, at: now, emit: emit) }
     }
 
+    var localInputs: LocalInputs { LocalInputs(images: images.complete, trees: trees.stored) }
+
     /// Puts off new candidates with this spec, which have waited since `start`, if their data is elsewhere.
     func yieldToData(of spec: TaskSpec, _ tasks: [TaskID], since start: Instant, at now: Instant)
         -> [Action]

@@ -44,6 +44,9 @@ extension Node {
             "no task can start: the lock has no quorum; run 'client health' for details")
     }
 
+    /// The task or array for which this node keeps room.
+    package var keptRoom: TaskID? { scheduler.stealer.favored.map(arrays.owner) }
+
     /// The task table at this moment.
     package var tableSnapshot: TableSnapshot {
         TableSnapshot(

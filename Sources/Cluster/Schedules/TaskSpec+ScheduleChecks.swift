@@ -30,6 +30,11 @@ extension TaskSpec {
                 !dependencies.isEmpty,
                 "a schedule can't depend on tasks; add it when they have ended"
             ),
+            (
+                isPreemptible,
+                "a schedule's runs can't be preemptible, since a stopped run would hold up the "
+                    + "later ones; omit --preemptible"
+            ),
             (notBefore != nil, "a schedule's times come from --cron; omit --at"),
             (restart == .always, "a run with --restart always would never end; use another policy"),
             (

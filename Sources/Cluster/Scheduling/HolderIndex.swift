@@ -52,9 +52,9 @@ struct HolderIndex: Sendable {
     /// The tasks that `node` holds, sorted.
     func tasks(of node: NodeID) -> [TaskID] { (tasksByNode[node] ?? []).sorted() }
 
-    /// What the closure makes of each task that is held, in any order.
-    func map<Value>(_ transform: (TaskID, NodeID, Resources) -> Value) -> [Value] {
-        holders.map { task, held in transform(task, held.node, held.resources) }
+    /// The tasks of a submitter that are held, in any order.
+    func tasks(ofSubmitter name: String) -> [TaskID] {
+        holders.compactMap { task, held in held.key.submitter == name ? task : nil }
     }
 
     /// Takes note of who holds a task now, `nil` for nobody; returns whether that is news.

@@ -6,6 +6,8 @@ struct Overuse: Sendable {
     /// The sum over all containers.
     private(set) var total = Resources.zero
 
+    subscript(container: ContainerID) -> Resources { amounts[container] ?? .zero }
+
     /// Replaces all earlier measurements.
     mutating func replace(with measured: [MeasuredUse]) {
         amounts = [:]

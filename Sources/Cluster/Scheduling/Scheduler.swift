@@ -30,6 +30,8 @@ struct Scheduler: Sendable {
         fileprivate var pass: Stealer.Pass
         fileprivate let mayClaim: Bool
         fileprivate var batch: [AcquireRequest] = []
+        /// Whether it asks for a task that preempts others, and so for nothing else.
+        fileprivate var isPreempting = false
 
         /// Asks the lock for the gathered claims.
         var request: [Action] {
@@ -46,6 +48,8 @@ struct Scheduler: Sendable {
     private static let expiryWait: Duration = .seconds(30)
     /// How long a node waits for a canceled task to close before it asks again.
     private static let cancelRetryInterval: Duration = .seconds(5)
+    /// How often a node that keeps room checks that it still should.
+    private static let keptRoomInterval: Duration = .seconds(5)
     private static let absenceDelayMin: Duration = .seconds(10)
     private static let absenceDelayMax: Duration = .seconds(3_600)
 
@@ -59,6 +63,10 @@ struct Scheduler: Sendable {
     private(set) var stealer: Stealer
     /// Which node holds which task, according to the table.
     private(set) var holders = HolderIndex()
+    /// Which task may stop preemptible ones here.
+    private var preemptor: Preemptor
+    private var announcer = RoomAnnouncer()
+    private var nextKeptRoomCheck = Instant.zero
     /// A node's claims up to this token are void, because the lock expired its session.
     private var expiredUpTo: [NodeID: FencingToken] = [:]
     /// No task waits for a node's claims up to this token, because an operator forgot the node.
@@ -69,6 +77,7 @@ struct Scheduler: Sendable {
     init(node: NodeID, configuration: NodeConfiguration, restored: some Sequence<TaskRecord>) {
         self.node = node
         mutation = configuration.mutation
+        preemptor = Preemptor(timing: configuration.preemption)
         eligibility = Eligibility(configuration)
         systemFiles = SystemFiles(takesTasks: configuration.takesTasks, restored: restored)
         stealer = Stealer(policy: configuration.policy, capacity: configuration.capacity)
@@ -81,6 +90,7 @@ struct Scheduler: Sendable {
         switch event {
         case .reserved(let resources): stealer.reserve(resources)
         case .released(let allocation):
+            preemptor.released(allocation.id.task)
             stealer.endOveruse(of: allocation.id)
             stealer.release(allocation.spec.resources, reservedAfter: allocation.pressureReports)
         case .containerCreated: stealer.made()
@@ -116,6 +126,14 @@ struct Scheduler: Sendable {
 
     /// Requests another round: a wait is over, or something else may allow a claim.
     mutating func wake() { stealer.wake() }
+
+    /// When a round is wanted although nothing happens.
+    var nextDeadline: Instant? {
+        var next = stealer.nextPass
+        next.bringForward(to: preemptor.nextDeadline)
+        next.bringForward(to: announcer.nextDeadline)
+        return next
+    }
 
     // MARK: Candidates
 
@@ -194,29 +212,32 @@ struct Scheduler: Sendable {
 
     /// Starts a pass over the candidates; `nil` when there is nothing to ask for.
     ///
-    /// If a large task keeps being overtaken and it is this node's turn, room is kept for it.
+    /// First it settles whether room is kept for a large task, and whether a task preempts others.
     /// Without `mayClaim` the round only closes canceled tasks, which may have no other node to do it.
     mutating func beginRound(
         mayAsk: Bool, mayClaim: Bool, _ supervisor: ContainerSupervisor, _ arrays: TaskArrays,
         _ table: TaskTable, _ membership: Membership, _ clock: WallClock, at now: Instant
     ) -> Round? {
         if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
+        if !mayClaim { stealer.giveUpRoom() }
+        preemptor.rest()
         guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: holders.shares, at: now) else {
             return nil
         }
-        let overtaken = mayClaim ? stealer.passedTasks(in: pass, at: now) : []
-        if !overtaken.isEmpty {
-            let turns = RoomTurns(
-                holders, stuck: supervisor.stuckResources, table, membership, clock)
-            let own = overtaken.first { passed in
-                guard let record = arrays.candidate(passed.task, table) else { return false }
-                var spec = record.spec
-                spec.resources = record.demand(on: node, membership)
-                return turns.isOwnTurn(for: passed, spec)
-            }
-            if let own { stealer.keepRoom(for: own) }
+        var round = Round(pass: pass, mayClaim: mayClaim)
+        guard mayClaim else { return round }
+        reviewRoom(
+            in: pass, stuck: supervisor.stuckResources, arrays, table, membership, clock, at: now)
+        guard supervisor.hasPreemptible, preemptor.mayLook(at: now) else { return round }
+        let rules = preemptionRules(supervisor, table, at: clock.time(at: now))
+        let waiter = preemptor.look(
+            rules, priorityMin: pass.topPriority ?? .min, overdueAfter: pass.overdueAfter, arrays,
+            membership, at: now)
+        if let waiter, let record = arrays.candidate(waiter.task, table) {
+            round.batch = [ask(for: Stealer.Choice(waiter), record, at: now)]
+            round.isPreempting = true
         }
-        return Round(pass: pass, mayClaim: mayClaim)
+        return round
     }
 
     /// Gathers the candidates whose wait is over.
@@ -225,10 +246,18 @@ struct Scheduler: Sendable {
     ///   again. `nil` when the round is complete.
     mutating func advance(
         _ round: inout Round, _ arrays: TaskArrays, _ table: TaskTable, _ membership: Membership,
-        at now: Instant
+        _ inputs: LocalInputs, at now: Instant
     ) -> LockEvent? {
-        while round.batch.count < Stealer.batchMax,
-            let choice = stealer.next(of: &round.pass, onlyCloses: !round.mayClaim, at: now)
+        let backfill = stealer.kept.map {
+            Backfill(kept: $0, shares: holders.shares, inputs: inputs, table: table, now: now)
+        }
+        let admitsAll = mutation.isOn(.givesKeptRoomAway)
+        func mayBackfill(_ task: TaskID) -> Bool {
+            admitsAll || arrays.candidate(task, table).flatMap { backfill?.admits($0) } == true
+        }
+        while round.batch.count < Stealer.batchMax, !round.isPreempting,
+            let choice = stealer.next(
+                of: &round.pass, onlyCloses: !round.mayClaim, at: now, mayBackfill: mayBackfill)
         {
             guard let record = arrays.candidate(choice.task, table) else { continue }
             if record.isCancelRequested, !record.state.isTerminal {
@@ -238,14 +267,20 @@ struct Scheduler: Sendable {
                 stealer.postpone(record.id, until: now + Scheduler.cancelRetryInterval)
                 continue
             }
-            stealer.ask(for: choice)
-            requestTimes[record.id] = now
-            round.batch.append(
-                AcquireRequest(
-                    task: record.id, birth: record.birth, restart: record.spec.restart,
-                    attemptsMax: record.spec.attemptsMax, onPartition: record.spec.onPartition))
+            if choice.isBackfill, let backfill, backfill.givesWay(record.spec) {
+                preemptor.lend(backfill.kept, to: record.id, at: now)
+            }
+            round.batch.append(ask(for: choice, record, at: now))
         }
         return nil
+    }
+
+    /// Tells the peers for which task this node keeps room, if that has changed.
+    mutating func announceRoom(_ arrays: TaskArrays, _ membership: Membership, at now: Instant)
+        -> [Action]
+    {
+        announcer.announce(
+            stealer.favored.map(arrays.owner), membership, nodeCount: stealer.ring.count, at: now)
     }
 
     /// Measures how long the lock took to grant a claim.
@@ -260,9 +295,11 @@ struct Scheduler: Sendable {
     /// `failure` is how the task ends if it is known that it cannot start.
     mutating func granted(
         _ id: ContainerID, _ session: SessionID, _ count: AttemptCount, _ record: TaskRecord?,
-        _ membership: Membership, isUsable: Bool, failure: TaskOutcome?
+        _ membership: Membership, isUsable: Bool, failure: TaskOutcome?,
+        _ supervisor: ContainerSupervisor, _ table: TaskTable, at now: WallTime
     ) -> [Action] {
         let reserved = stealer.answered(id.task)
+        let (request, loan) = preemptor.granted(id.task)
         withdraw(id.task)
         let release = Action.lock(.release(id.task, id.token, after: nil, notBefore: .zero))
         guard let record, isUsable else { return [release] }
@@ -282,14 +319,28 @@ struct Scheduler: Sendable {
         // Any node may claim a task only to close it, and reserves nothing for that. If a newer
         // row made the task runnable meanwhile, eligibility, room and limits are unchecked.
         let spec = record.spec
-        guard mayRun(spec), reserved == spec.resources || stealer.hasRoom(for: spec.resources),
+        var claim = Claim(id: id, session: session, spec: spec, count: count)
+        claim.preemptionCount = record.preemptionCount(before: id.token)
+        var hasRoom = reserved == spec.resources || stealer.hasRoom(for: spec.resources)
+        if let request {
+            // Tasks may have ended meanwhile, and shares may have changed.
+            let victims = preemptionRules(supervisor, table, at: now)
+                .victims(for: request.waiter, request.key, byShare: request.byShare)
+            hasRoom = victims != nil
+            claim.preemptions = (victims ?? []).map {
+                Preemption(victim: $0.id, task: spec.owningArray ?? id.task, ground: $0.ground)
+            }
+        }
+        guard mayRun(spec), hasRoom,
             spec.resources.fits(within: reserved ?? .zero) || !stealer.isLimited(QueueKey(spec))
         else { return [release, .reconsider(id.task)] }
-        return [.supervisor(.run(Claim(id: id, session: session, spec: spec, count: count)))]
+        preemptor.confirm(loan, to: id.task)
+        return [.supervisor(.run(claim))]
     }
 
     /// The lock denied a claim: what was reserved for it is free.
-    mutating func denied(_ task: TaskID) {
+    mutating func denied(_ task: TaskID, at now: Instant) {
+        preemptor.denied(task, at: now)
         stealer.answered(task)
         requestTimes[task] = nil
     }
@@ -319,8 +370,8 @@ struct Scheduler: Sendable {
     }
 
     /// The session is over, so the lock will not answer the outstanding claims.
-    mutating func abandonClaims() {
-        for task in stealer.askedTasks { denied(task) }
+    mutating func abandonClaims(at now: Instant) {
+        for task in stealer.askedTasks { denied(task, at: now) }
     }
 
     // MARK: Queries
@@ -385,6 +436,56 @@ struct Scheduler: Sendable {
         if attempt.node == node || isBeingStored(record, membership) { return false }
         if let token = expiredUpTo[attempt.node], attempt.token <= token { return true }
         return !membership.isReachable(attempt.node)
+    }
+
+    private mutating func ask(for choice: Stealer.Choice, _ record: TaskRecord, at now: Instant)
+        -> AcquireRequest
+    {
+        stealer.ask(for: choice)
+        requestTimes[record.id] = now
+        return AcquireRequest(
+            task: record.id, birth: record.birth, restart: record.spec.restart,
+            attemptsMax: record.spec.attemptsMax, onPartition: record.spec.onPartition)
+    }
+
+    /// Begins or ceases to keep room, and works out how long others may use it.
+    private mutating func reviewRoom(
+        in pass: Stealer.Pass, stuck: Resources, _ arrays: TaskArrays, _ table: TaskTable,
+        _ membership: Membership, _ clock: WallClock, at now: Instant
+    ) {
+        let passed = stealer.passedTasks(in: pass, at: now)
+        // Only a pass that could claim something can give room away.
+        guard !passed.isEmpty || stealer.kept != nil && pass.topPriority != nil else { return }
+        let keepers = RoomKeepers(
+            holders: holders, table: table, membership: membership, stuck: stuck,
+            now: clock.time(at: now))
+        let own = passed.first { passed in
+            arrays.candidate(passed.task, table).map { keepers.shouldJoin(for: passed, $0) } == true
+        }
+        if let own {
+            stealer.keepRoom(for: own)
+            nextKeptRoomCheck = now + Scheduler.keptRoomInterval
+        }
+        guard let record = stealer.favored.flatMap({ arrays.candidate($0, table) }),
+            let member = membership.member(node)
+        else { return }
+        if nextKeptRoomCheck <= now {
+            nextKeptRoomCheck = now + Scheduler.keptRoomInterval
+            guard keepers.mayStay(for: record) else { return stealer.giveUpRoom() }
+        }
+        let blocked = keepers.forecast(for: record, on: member)?.blockedTime ?? .zero
+        stealer.limitBackfill(to: now + blocked)
+    }
+
+    private func preemptionRules(
+        _ supervisor: ContainerSupervisor, _ table: TaskTable, at now: WallTime
+    ) -> PreemptionRules {
+        let running = supervisor.preemptible.map { allocation in
+            Victim(allocation, overuse: stealer.overuse(of: allocation.id), at: now)
+        }
+        return PreemptionRules(
+            running: running, borrowers: preemptor.borrowers, stealer: stealer, holders: holders,
+            table: table, runTimeMin: preemptor.timing.runTimeMin, mutation: mutation)
     }
 
     /// Whether the program has exited on a reachable peer, which will report that even without a lease.

@@ -24,7 +24,7 @@ package struct Stealer: Sendable {
     /// Where the node stands among those who could take tasks.
     package var ring: CandidateRing
     /// The tasks that it could claim.
-    private var queue = QueueLines()
+    private(set) var queue = QueueLines()
     /// The line at which the next pass begins: `LineOrder.nextStart`.
     private var firstLine = 0
     /// What its tasks reserve, and those that the lock was asked for.
@@ -38,7 +38,7 @@ package struct Stealer: Sendable {
     /// How many such rests there were since it last made one.
     private var restCount = 0
     /// What it keeps free for a task that does not fit yet.
-    private var kept: KeptRoom?
+    private(set) var kept: KeptRoom?
     /// When it looks again for a task that needs that.
     private var nextLook = Instant.zero
     /// When the first wait or rest that is not over ends, as far as the last pass has seen.
@@ -93,12 +93,18 @@ package struct Stealer: Sendable {
     /// How far the node is behind the first candidate of a task, in ranks.
     package func lag(for task: TaskID) -> Double { policy.lag(at: ring.place(for: task)) }
 
+    /// How long the node leaves a task to the candidates before it.
+    func rankDelay(for task: TaskID) -> Duration { policy.rule.shortestWait(lag: lag(for: task)) }
+
     /// Nobody works on a task, as of `now`; it must not be known yet.
     package mutating func offer(
         _ task: TaskID, resources: Resources, key: QueueKey = QueueKey(), at now: Instant,
         generator: SeededGenerator
     ) {
+        let revision = queue.revision
         queue.insert(task, resources: resources, key: key, at: now, generator: generator)
+        // It may have a higher priority than all others, and must not be overtaken even once.
+        if queue.revision != revision, !hasRoom(for: resources) { nextLook = .zero }
         isPassNeeded = true
     }
 
@@ -122,8 +128,14 @@ package struct Stealer: Sendable {
     /// Somebody works on the task, or nobody needs to any more.
     package mutating func remove(_ task: TaskID) {
         queue.remove(task)
-        guard kept?.task == task else { return }
+        if kept?.task == task { giveUpRoom() }
+    }
+
+    /// The node keeps no room any more, and looks at once for the next task that needs it.
+    mutating func giveUpRoom() {
+        guard kept != nil else { return }
         kept = nil
+        nextLook = .zero
         isPassNeeded = true
     }
 
@@ -145,6 +157,13 @@ package struct Stealer: Sendable {
         /// The task.
         package let task: TaskID
         fileprivate let resources: Resources
+        /// Whether it takes room that is kept for another task.
+        let isBackfill: Bool
+
+        init(_ candidate: StealQueue.Candidate, isBackfill: Bool = false) {
+            (task, resources) = (candidate.task, candidate.resources)
+            self.isBackfill = isBackfill
+        }
     }
 
     /// A look at the candidates that the node has room for, in the order in which it prefers them.
@@ -162,6 +181,11 @@ package struct Stealer: Sendable {
         fileprivate var chunkLines: Set<Int> = []
         /// How many more tasks it may name that only need closing.
         fileprivate var closesLeft = Stealer.windowCount
+
+        /// The highest priority of a task that has room; `nil` if none has.
+        var topPriority: Int32? { order.entries.map(\.priority).max() }
+        /// See `Contention.overdueAfter`.
+        var overdueAfter: Duration { contention.overdueAfter }
     }
 
     /// Begins a look at the candidates; `nil` when the node is to ask for none of them.
@@ -177,11 +201,8 @@ package struct Stealer: Sendable {
         nextPass = queue.endRests(at: now)
         if let end = restEnd, end <= now { restEnd = nil }
         nextPass.bringForward(to: restEnd)
-        if let kept, kept.end <= now || !kept.resources.fits(within: room(beside: .zero)) {
-            self.kept = nil
-        }
+        if let kept, !kept.resources.fits(within: room(beside: .zero)) { self.kept = nil }
         if let kept, !queue.isWithinLimit(kept.task) { self.kept = nil }
-        nextPass.bringForward(to: kept?.end)
         let contention = Contention(policy, ring, shares, at: now)
         let order = LineOrder(&queue, from: firstLine, fitting: room, shares, contention, at: now)
         firstLine = order.nextStart
@@ -195,15 +216,18 @@ package struct Stealer: Sendable {
 
     /// The next task to ask for; `nil` when there is no other.
     ///
-    /// It counts towards its submitter's share for the rest of the pass.
+    /// It counts towards its submitter's share for the rest of the pass. `mayBackfill` says which tasks
+    /// may use kept room.
     package mutating func next(
-        of pass: inout Pass, onlyCloses: Bool = false, at now: Instant
+        of pass: inout Pass, onlyCloses: Bool = false, at now: Instant,
+        mayBackfill: (TaskID) -> Bool = { _ in false }
     ) -> Choice? {
-        let closing = nextToClose(in: &pass, at: now)
-        guard let candidate = closing ?? (onlyCloses ? nil : nextToRun(in: &pass, at: now))
+        let closing = nextToClose(in: &pass, at: now).map { Choice($0) }
+        guard
+            let choice = closing ?? (onlyCloses ? nil : nextToRun(in: &pass, mayBackfill, at: now))
         else { return nil }
-        pass.named.insert(candidate.task)
-        return Choice(task: candidate.task, resources: candidate.resources)
+        pass.named.insert(choice.task)
+        return choice
     }
 
     private mutating func nextToClose(in pass: inout Pass, at now: Instant) -> Candidate? {
@@ -218,27 +242,35 @@ package struct Stealer: Sendable {
         return candidate
     }
 
-    private mutating func nextToRun(in pass: inout Pass, at now: Instant) -> Candidate? {
+    private mutating func nextToRun(
+        in pass: inout Pass, _ mayBackfill: (TaskID) -> Bool, at now: Instant
+    ) -> Choice? {
         let room = room
         if pass.order.revision != queue.revision {
             pass.order = LineOrder(
                 &queue, from: 0, fitting: room, pass.shares, pass.contention, at: now)
         }
         while let entry = pass.order.first {
-            var free = room
-            if let kept, !pass.order.outranks(entry, kept) {
-                if let favored = dueFavored(in: pass, at: now) { return favored }
+            var (free, isLending) = (room, false)
+            if let kept, !pass.order.outranks(entry, kept), !pass.named.contains(kept.task) {
+                if let favored = dueFavored(in: pass, at: now) { return Choice(favored) }
                 free = room.left(after: kept.resources)
+                isLending = !kept.resources.fits(within: room)
             }
             // A backlog in another line shows that no node is idle, so the steal delay has nothing
             // to sort, and would only give this room to a task that should come later.
             let backlog = pass.order.entries.first { $0.isOverdue && $0.line != entry.line }
-            if let found = best(
-                in: entry.line, fitting: free, pass, backlog: backlog, at: now)
-            {
+            var found = best(in: entry.line, fitting: free, pass, backlog: backlog, at: now)
+            let isBackfill = found == nil && isLending
+            if isBackfill {
+                found = best(
+                    in: entry.line, fitting: room, pass, backlog: backlog, at: now,
+                    among: mayBackfill)
+            }
+            if let found {
                 pass.order.charge(found.resources, to: entry, at: now)
                 if found.isChunk { pass.chunkLines.insert(entry.line) }
-                return found
+                return Choice(found, isBackfill: isBackfill)
             }
             // An array's window is refilled with the lock's answer: its turn must not go to others.
             if pass.chunkLines.contains(entry.line), !asked.isEmpty { return nil }
@@ -281,7 +313,7 @@ package struct Stealer: Sendable {
     /// heard of anybody, and all nodes would ask for the same tasks.
     private mutating func best(
         in line: Int, fitting room: Resources, _ pass: Pass, backlog: LineOrder.Entry?,
-        at now: Instant
+        at now: Instant, among isIncluded: (TaskID) -> Bool = { _ in true }
     ) -> Candidate? {
         var best: Candidate?
         var (bestTurn, placeToBeat) = (Instant.distantFuture, Int.max)
@@ -292,7 +324,8 @@ package struct Stealer: Sendable {
         queue.queues[line].scanWindow(fitting: room, except: isBeaten) { candidate in
             guard candidate.since < bestTurn else { return false }
             let place = ring.place(for: candidate.task)
-            guard !pass.named.contains(candidate.task) else { return true }
+            guard !pass.named.contains(candidate.task), isIncluded(candidate.task)
+            else { return true }
             let lag = policy.lag(at: place)
             let turn = candidate.turn(lag: lag)
             guard turn < bestTurn else {
@@ -379,11 +412,16 @@ package struct Stealer: Sendable {
     }
 
     /// What the node has left for one more task.
-    private var room: Resources {
-        var room = room(beside: taken)
+    private var room: Resources { room(freeing: .zero) }
+
+    /// What it would have left once tasks that take so much have ended.
+    func room(freeing freed: Resources) -> Resources {
+        var room = room(beside: taken.left(after: freed))
         guard let pressure else { return room }
         // What a task has given back it may not have used: the next report tells.
-        let available = pressure.memoryAvailableBytes
+        let available =
+            (Resources(cpuMillis: 0, memoryBytes: pressure.memoryAvailableBytes) + freed)
+            .memoryBytes
         room.memoryBytes = min(
             room.memoryBytes, available - min(available, newlyReservedBytes))
         return room
@@ -407,25 +445,33 @@ package struct Stealer: Sendable {
 
     /// The tasks that this pass would overtake although they come first, the oldest of each size.
     ///
-    /// None shortly after the last call. While room is kept, only those of a higher priority.
+    /// None shortly after the last look. While room is kept, only those of a higher priority.
     package mutating func passedTasks(in pass: Pass, at now: Instant) -> [PassedTask] {
         guard now >= nextLook, pass.order.revision == queue.revision, let next = pass.order.first
         else { return [] }
         let levelMin = kept.map { $0.level + 1 } ?? .min
         guard queue.keys.contains(where: { Int($0.priority) >= levelMin }) else { return [] }
-        nextLook = now + Stealer.lookInterval
-        return PassedTask.all(
+        let passed = PassedTask.all(
             in: &queue, before: next, pass.order, priorityMin: levelMin, room: room,
             capacity: capacity, at: now)
+        // Most nodes with room never ask for a given task, and need not work out whether they may.
+        var trial = pass
+        guard passed.isEmpty || kept != nil || nextToRun(in: &trial, { _ in false }, at: now) != nil
+        else { return [] }
+        nextLook = now + Stealer.lookInterval
+        return passed
     }
 
-    /// It is this node's turn: it takes nothing that comes later until the task fits, or the turn ends.
+    /// The node takes nothing that comes later until the task has started, here or elsewhere.
     package mutating func keepRoom(for passed: PassedTask) {
         kept = KeptRoom(
             task: passed.task, resources: passed.resources,
-            submitter: queue.key(of: passed.task)?.submitter ?? "", level: passed.level,
-            end: passed.end)
-        nextPass.bringForward(to: passed.end)
+            key: queue.key(of: passed.task) ?? QueueKey(), level: passed.level)
+    }
+
+    /// The kept room may be free at this time, unless that was to be sooner.
+    mutating func limitBackfill(to end: Instant) {
+        if let known = kept?.backfillEnd { kept?.backfillEnd = min(known, end) }
     }
 
     /// How often the node looks for tasks that are passed over, at most.
@@ -453,6 +499,9 @@ package struct Stealer: Sendable {
         overuse.replace(with: excess)
         isPassNeeded = true
     }
+
+    /// How far a container exceeds its reservation.
+    func overuse(of container: ContainerID) -> Resources { overuse[container] }
 
     /// A container has ended: it uses nothing any more.
     package mutating func endOveruse(of container: ContainerID) { overuse.remove(container) }

@@ -76,6 +76,8 @@ package struct NodeConfiguration: Sendable {
     }
     /// When to steal which task.
     package var policy: StealPolicy = .proportional()
+    /// When a task may stop preemptible ones.
+    package var preemption = PreemptionTiming()
     /// How long an ended task is kept before it may be collected, unless it has its own retention.
     package var retention = HistoryLimits.defaultRetention
     /// What removes ended tasks before their retention is over.

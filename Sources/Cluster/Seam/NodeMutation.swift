@@ -36,6 +36,16 @@ package enum NodeMutation: String, MutationSwitch {
     case trustsKilledPrograms
     /// Starts from an older checkpoint without saying so.
     case hidesCheckpointCaveat
+    /// Lets any task use room that is kept for another.
+    case givesKeptRoomAway
+    /// Stops tasks for a higher priority, preemptible or not.
+    case preemptsAnyTask
+    /// Creates a preempting task's container while its victims still run.
+    case startsBesideVictims
+    /// Stops another submitter's task whatever the shares are afterwards.
+    case preemptsWithoutShares
+    /// Preempts by share while an earlier claim of the submitter still waits for its victims.
+    case preemptsOnStaleShares
     /// Lets a chunk start for every closed one, also a stopped or a later one.
     case countsStoppedChunks
     /// Closes a canceled array without closing its chunks.

@@ -114,6 +114,8 @@ package struct AttemptStatus: Hashable, Sendable {
     package var reason: String
     /// The checkpoint that it began with; `nil` until its container exists, or without checkpoints.
     package var start: CheckpointStart?
+    /// The task or array for which its program was stopped, if it was preempted.
+    package var preemptedFor: TaskID?
 }
 
 /// All that one node knows about a task.

@@ -14,6 +14,8 @@ package enum Observation: Sendable {
     case claimGranted(TaskID, FencingToken)
     /// The lock did not grant a claim; somebody else was faster, or the task has ended.
     case claimDenied(TaskID)
+    /// The node stops one of its containers for another task.
+    case preempted(Preemption)
     /// An attempt of this node has passed a stage, which took this long.
     case stageEnded(AttemptStage, ContainerID, Duration)
     /// The node's lease ended before it was renewed: its containers are being killed.

@@ -22,6 +22,10 @@ package struct WaitReason: Hashable, Sendable {
         case drained
         /// Every node that can run the task is full.
         case noRoom = "no_room"
+        /// Nodes keep room for the task, or for another that comes before it.
+        case keptRoom = "kept_room"
+        /// The task's node is stopping preemptible tasks for it.
+        case preemption
         /// Nothing is known to be in the way.
         case turn
         /// A parent has not ended.

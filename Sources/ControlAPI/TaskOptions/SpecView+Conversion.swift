@@ -71,6 +71,17 @@ extension SpecView {
                 "a private user namespace cannot be combined with the host network; omit one of them"
             )
         }
+        if spec.isPreemptible, spec.options.hasInput {
+            throw InvalidInput(
+                field: "preemptible",
+                "a task that reads standard input cannot run again after a preemption; omit one of "
+                    + "them")
+        }
+        if spec.isPreemptible, spec.restart == .never {
+            throw InvalidInput(
+                field: "preemptible",
+                "a preempted task must be able to run again; use another restart policy than never")
+        }
         if spec.options.hasInput, ![nil, "never"].contains(restart) {
             throw InvalidInput(
                 field: "stdin",

@@ -18,6 +18,12 @@ extension SpecView {
             help: "Start before queued tasks with a lower priority: -1000 to 1000 (default: 0). "
                 + "Only admins may go above 0."),
         TaskOption(
+            "preemptible", .init("preemptible"), view: \.preemptible, spec: \.isPreemptible,
+            type: .flag,
+            help: "Allow the task to be stopped for one with a higher priority or a smaller share. "
+                + "It gets its stop signal and grace period, and is queued again without using "
+                + "an attempt."),
+        TaskOption(
             "not_before", .init("at", value: "time"),
             view: \.notBefore, spec: \.notBefore, type: .startTime,
             help: "Start no earlier than this: a local time such as 22:00 or 2027-01-31T22:00, "

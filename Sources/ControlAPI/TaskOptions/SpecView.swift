@@ -64,6 +64,8 @@ package struct SpecView: Hashable, Sendable {
     package var resources: [String]?
     /// Tasks with a higher priority start first.
     package var priority: Int32?
+    /// Whether it may be stopped for a task that comes before it.
+    package var preemptible: Bool?
     /// The earliest start, as RFC 3339.
     package var notBefore: String?
     /// The container's options; in JSON their keys are beside the others.

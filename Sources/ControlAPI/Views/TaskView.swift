@@ -165,9 +165,15 @@ package struct AttemptView: Codable, Hashable, Sendable {
     package var reason: String
     /// Where it began, if the task has checkpoints and the program has started.
     package var began: AttemptStartView?
+    /// The ID of the task or array for which it was stopped; its state is `lost` then.
+    package var preemptedFor: String?
+
+    /// The state for people, who tell a preemption from the loss of a node.
+    package var shownState: String { preemptedFor == nil ? state : "preempted" }
 
     enum CodingKeys: String, CodingKey {
         case attempt, token, node, state, claimed, started, ended, reason, began
+        case preemptedFor = "preempted_for"
         case exitCode = "exit_code"
     }
 
@@ -187,7 +193,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
         self.reason = reason
     }
 
-    /// Writes every field but `began`, absent ones as null.
+    /// Writes every field but `began` and `preemptedFor`, absent ones as null.
     package func encode(to encoder: any Encoder) throws {
         var fields = encoder.container(keyedBy: CodingKeys.self)
         try fields.encode(attempt, forKey: .attempt)
@@ -200,6 +206,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
         try fields.encode(ended, forKey: .ended)
         try fields.encode(reason, forKey: .reason)
         try fields.encodeIfPresent(began, forKey: .began)
+        try fields.encodeIfPresent(preemptedFor, forKey: .preemptedFor)
     }
 }
 

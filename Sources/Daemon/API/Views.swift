@@ -81,6 +81,7 @@ extension AttemptView {
             exitCode: attempt.exit?.code, claimed: attempt.claimed.map(Quantities.text),
             started: attempt.started.map(Quantities.text),
             ended: attempt.ended.map(Quantities.text), reason: attempt.reason)
+        preemptedFor = attempt.preemptedFor?.description
         began = attempt.start.map(AttemptStartView.init)
     }
 }

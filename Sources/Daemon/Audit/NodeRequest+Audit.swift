@@ -48,6 +48,7 @@ extension TaskSpec {
             ("members", array.map { "\($0.indices.count)" }),
             ("cron", schedule?.cron),
             ("priority", priority == 0 ? nil : "\(priority)"),
+            ("preemptible", isPreemptible ? "true" : nil),
         ]
     }
 }

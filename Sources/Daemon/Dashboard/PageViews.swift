@@ -22,9 +22,10 @@ struct TimelineView: Encodable {
         let start: Int64
         let end: Int64?
         let isEndEstimated: Bool?
+        let preempted: Bool?
 
         enum CodingKeys: String, CodingKey {
-            case task, name, submitter, chunk, member, members, node, attempt, state
+            case task, name, submitter, chunk, member, members, node, attempt, state, preempted
             case nodeID = "node_id"
             case start = "start_ms"
             case end = "end_ms"
@@ -79,7 +80,8 @@ extension TimelineView.Attempt {
             members: indices?.count, node: nodeName ?? "\(attempt.node)", nodeID: "\(attempt.node)",
             attempt: attempt.number, state: attempt.state.rawValue,
             start: attempt.start.milliseconds, end: attempt.end?.milliseconds,
-            isEndEstimated: attempt.isEndEstimated ? true : nil)
+            isEndEstimated: attempt.isEndEstimated ? true : nil,
+            preempted: attempt.isPreempted ? true : nil)
     }
 }
 

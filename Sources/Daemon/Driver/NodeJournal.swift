@@ -44,6 +44,12 @@ struct NodeJournal {
                     "seconds": "\(time.seconds)",
                 ])
         case .claimDenied: count(.claimsDenied)
+        case .preempted(let preemption):
+            count(.preemptions(preemption.ground))
+            AuditLog(logger).write([
+                ("action", "task.preempt"), ("result", "ok"), ("task", "\(preemption.victim.task)"),
+                ("for", "\(preemption.task)"), ("reason", preemption.ground.rawValue),
+            ])
         case .leaseLapsed(let session):
             count(.leasesLapsed)
             logger.warning("lease lapsed", metadata: ["session": "\(session)"])

@@ -1,3 +1,4 @@
+import Cluster
 import NodeIO
 
 /// What a daemon counts.
@@ -10,6 +11,7 @@ enum Counter: Hashable, Sendable {
     case claimsRequested
     case claimsGranted
     case claimsDenied
+    case preemptions(Preemption.Ground)
     case leasesLapsed
     case leasesExtended
     case diskWritesFailed
@@ -20,6 +22,7 @@ enum Counter: Hashable, Sendable {
             .datagramsSent, .framesSent, .claimsRequested, .claimsGranted, .claimsDenied,
             .leasesLapsed, .leasesExtended, .diskWritesFailed,
         ] + dropReasons.map(packetsDropped) + StreamRefusal.allCases.map(streamsRefused)
+        + Preemption.Ground.allCases.map(preemptions)
 
     /// The reasons that the core gives for a drop; `ArchitectureTests` compares them with its source.
     private static let dropReasons = [
@@ -43,6 +46,7 @@ enum Counter: Hashable, Sendable {
         case .claimsRequested: "claims_requested"
         case .claimsGranted: "claims_granted"
         case .claimsDenied: "claims_denied"
+        case .preemptions: "preemptions"
         case .leasesLapsed: "leases_lapsed"
         case .leasesExtended: "leases_extended"
         case .diskWritesFailed: "disk_writes_failed"
@@ -59,6 +63,7 @@ enum Counter: Hashable, Sendable {
         case .claimsRequested: "Claims on tasks and array chunks requested from the lock."
         case .claimsGranted: "Claims on tasks and array chunks granted by the lock."
         case .claimsDenied: "Claims on tasks and array chunks denied by the lock."
+        case .preemptions: "Tasks and array chunks that this node stopped for others, by reason."
         case .leasesLapsed: "Leases that expired before they could be renewed."
         case .leasesExtended: "Lease renewals."
         case .diskWritesFailed: "Writes to the node's database that failed."
@@ -70,6 +75,7 @@ enum Counter: Hashable, Sendable {
         switch self {
         case .packetsDropped(let reason): reason
         case .streamsRefused(let refusal): refusal.rawValue
+        case .preemptions(let ground): ground.rawValue
         default: nil
         }
     }

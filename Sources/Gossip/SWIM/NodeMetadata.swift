@@ -79,6 +79,7 @@ extension NodeMetadata: WireCodable {
             if !report.missingFiles.isEmpty {
                 fields.field(15) { $0.list(report.missingFiles) { $0.varint(UInt64($1)) } }
             }
+            if let task = report.keptRoom { fields.field(17) { task.encode(into: &$0) } }
         }
         writer.blob(fields.bytes)
     }
@@ -121,6 +122,9 @@ extension NodeMetadata: WireCodable {
             case 14:
                 let machine = try content.string(max: TaskSoftware.architectureSizeBytesMax)
                 report?.architecture = machine
+            case 17:
+                let task = try TaskID(from: &content)
+                report?.keptRoom = task
             default:
                 return false
             }

@@ -1,3 +1,5 @@
+package import Model
+
 /// What a node tells its peers about the tasks that it can run, and about what is wrong with it.
 ///
 /// Membership only carries it. The bits have a fixed size, so that new troubles always fit where the
@@ -13,6 +15,8 @@ package struct NodeReport: Hashable, Sendable {
     package var architecture: String?
     /// Fingerprints of system files that it lacks and that queued tasks need, as many as fit.
     package var missingFiles: [UInt32] = []
+    /// The task or array for which it keeps room.
+    package var keptRoom: TaskID?
 
     /// The most `missingFiles` that a node announces.
     package static let missingFilesMax = 16

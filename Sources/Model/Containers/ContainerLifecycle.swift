@@ -26,7 +26,7 @@ package enum ContainerCommand: Hashable, Sendable {
 }
 
 /// Why a node ends a container itself.
-package enum EndCause: String, Hashable, Sendable {
+package enum EndCause: Hashable, Sendable {
     /// A user canceled the task.
     case canceled
     /// The task used up its run time.
@@ -47,6 +47,40 @@ package enum EndCause: String, Hashable, Sendable {
     case filledDisk
     /// The node had nearly run out of process IDs, and this task had most processes: it fails.
     case tooManyProcesses
+    /// The task is preemptible, and this one comes before it: it goes back into the queue, and uses no attempt.
+    case preempted(for: TaskID)
+
+    /// The causes without a detail, by the names under which they are stored.
+    private static let names: KeyValuePairs<String, EndCause> = [
+        "canceled": .canceled, "timedOut": .timedOut, "handedBack": .handedBack,
+        "drained": .drained, "withdrawn": .withdrawn, "forfeited": .forfeited,
+        "outOfMemory": .outOfMemory, "displaced": .displaced, "filledDisk": .filledDisk,
+        "tooManyProcesses": .tooManyProcesses,
+    ]
+    private static let preemptedName = "preempted "
+
+    /// Reads what `text` gives.
+    package init?(text: String) {
+        let task =
+            text.hasPrefix(Self.preemptedName)
+            ? TaskID(text.dropFirst(Self.preemptedName.count)) : nil
+        guard
+            let cause = task.map(Self.preempted)
+                ?? Self.names.first(where: { $0.key == text })?.value
+        else { return nil }
+        self = cause
+    }
+
+    /// How it is kept beside a container.
+    package var text: String {
+        preemptor.map { "\(Self.preemptedName)\($0)" } ?? Self.names.first { $0.value == self }?.key
+            ?? ""
+    }
+
+    /// The task that the container is stopped for, if it is preempted.
+    package var preemptor: TaskID? {
+        if case .preempted(let task) = self { task } else { nil }
+    }
 }
 
 /// What the container runtime tells about one container.

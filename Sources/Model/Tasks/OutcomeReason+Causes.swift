@@ -59,6 +59,35 @@ extension OutcomeReason {
         }
     }
 
+    /// That an attempt's program was stopped for another task.
+    package struct Preempted: Hashable, Sendable {
+        /// The task or array that got the room.
+        package let task: TaskID
+        /// How often the victim has been preempted, this time included; such attempts are not in its count.
+        package let count: UInt32
+
+        fileprivate static let start = "preempted for "
+
+        /// Makes a preemption.
+        package init(for task: TaskID, count: UInt32) {
+            self.task = task
+            self.count = count
+        }
+
+        /// The stored wording, which must not change.
+        package var text: String {
+            "\(Self.start)\(task)" + (count > 1 ? " (\(count) preemptions so far)" : "")
+        }
+    }
+
+    /// The preemption that ended the attempt, if one did; a note may follow it.
+    package var preempted: Preempted? {
+        guard bytes.starts(with: Preempted.start.utf8) else { return nil }
+        let words = text.prefix { $0 != ";" }.split(separator: " ").dropFirst(2)
+        let count = words.dropFirst().first.flatMap { UInt32($0.dropFirst()) } ?? 1
+        return words.first.flatMap { TaskID($0) }.map { Preempted(for: $0, count: count) }
+    }
+
     /// The reason of a run that is skipped, with so many runs after it.
     package init(skip: Skip, laterRuns: UInt64) {
         self.init(skip.text + (laterRuns > 0 ? "; later runs skipped with it: \(laterRuns)" : ""))

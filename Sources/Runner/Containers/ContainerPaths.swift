@@ -79,12 +79,12 @@ struct ContainerPaths: Sendable {
     var stopSignalFile: String { "\(bundle)/stop-signal" }
 
     /// Why the node was about to end the container, if it was.
-    var endCause: EndCause? { Files.text(endCauseFile).flatMap { EndCause(rawValue: $0) } }
+    var endCause: EndCause? { Files.text(endCauseFile).flatMap { EndCause(text: $0) } }
 
     /// Keeps why the node ends the container; a program that has ended did so by itself.
     func note(_ cause: EndCause) {
         // In one step: an earlier cause is better than half of this one.
-        if !Files.exists(exitFile) { try? Files.replace(endCauseFile, with: cause.rawValue.utf8) }
+        if !Files.exists(exitFile) { try? Files.replace(endCauseFile, with: cause.text.utf8) }
     }
 
     /// How many members share the log; `nil` for the log of one program.

@@ -95,7 +95,7 @@ struct ContainerProcesses {
         }
         // A cause of the core's, such as a cancel, stands.
         guard !Files.exists(paths.endCauseFile) else { return }
-        try? Files.write(text: cause.rawValue, to: paths.endCauseFile)
+        try? Files.write(text: cause.text, to: paths.endCauseFile)
     }
 
     /// Ends those processes of a container of which this is true, until there are none.

@@ -122,12 +122,8 @@ struct LineOrder: Sendable {
     func share(of entry: Entry) -> Double { accounts[entry.account].share }
 
     /// Whether an entry goes before the task for which room is kept.
-    ///
-    /// By share it does so only with less than half, or two submitters who take turns would never
-    /// let the room grow.
     func outranks(_ entry: Entry, _ kept: KeptRoom) -> Bool {
-        guard Int(entry.priority) == kept.level else { return Int(entry.priority) > kept.level }
-        return 2 * share(of: entry) < shares.share(of: kept.submitter)
+        kept.isOutranked(byPriority: entry.priority, share: share(of: entry), shares)
     }
 
     /// The level at which a line goes before `next`, although its tasks may not fit; else `nil`.

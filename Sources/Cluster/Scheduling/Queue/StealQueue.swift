@@ -21,7 +21,7 @@ struct StealQueue: Sendable {
         /// Whether somebody holds it, as a node that is away and that it waits for.
         ///
         /// Keeping room is useless then. The task is offered again when it is released.
-        fileprivate var isHeld = false
+        fileprivate(set) var isHeld = false
         /// Whether it is a chunk from an array's window.
         ///
         /// Even nodes of one rank then prefer different ones, so that they do not all ask for the first.
@@ -204,6 +204,11 @@ struct StealQueue: Sendable {
             }
             start = block + 1
         }
+    }
+
+    /// The first candidates in the order, postponed ones included.
+    func first(_ count: Int) -> [Candidate] {
+        Array(order.lazy.filter { !$0.isRemoved }.prefix(count))
     }
 
     /// Of each size, the oldest candidate that has waited since `cutoff` or longer.

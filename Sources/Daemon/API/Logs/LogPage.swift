@@ -12,6 +12,8 @@ struct LogPage {
     /// Whether all that is wanted was seen.
     private(set) var isPast = false
     private var isCopyTold = false
+    /// The last attempt of whose preemption the reader was told.
+    private var toldPreemption: FencingToken?
     /// How many lines are left of the last ones, when no more than those are wanted.
     private var linesLeft: Int?
     /// Whose output is read, as far as it was said.
@@ -63,6 +65,13 @@ struct LogPage {
             var frame = LogFrame(run)
             frame.cursor = isLast && !isNewAttempt ? look.cursor.text : nil
             try buffer.write(json: frame)
+        }
+        if query.follows, let (stopped, task) = look.preemption, stopped != toldPreemption {
+            toldPreemption = stopped
+            let notice = "the task was preempted for \(task), and runs again when there is room"
+            try buffer.write(json: LogFrame(notice: notice))
+            // A client shows what it has when a cursor follows.
+            if !isNewAttempt { try buffer.write(json: LogFrame(cursor: look.cursor.text)) }
         }
         if isNewAttempt {
             // Told even without output: the earlier one's may be gone when the reader comes again.

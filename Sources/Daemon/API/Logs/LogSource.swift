@@ -11,6 +11,8 @@ struct LogLook: Sendable {
     var isGapCertain = true
     /// The task, once it has ended and all its output was read.
     var end: TaskStatus?
+    /// The attempt whose output has ended because it was preempted, and for which task.
+    var preemption: (attempt: FencingToken, task: TaskID)?
 }
 
 /// Reads the log of a task or of a chunk, from one attempt to the next.
@@ -105,8 +107,20 @@ struct LogSource: Sendable {
         // A claim ends the wait, too: its node keeps little for a reader that comes after the start.
         var known = attempt
         if attempt == nil { known = try await self.status(waitAtMost: .zero) { _ in true }?.token }
-        let status = try await status(waitAtMost: max(.zero, due - NodeDriver.now)) { [known] in
+        let goesOn: @Sendable (TaskStatus) -> Bool = { [known] in
             $0.state.isTerminal || $0.token != known || attempt == nil && $0.started != nil
+        }
+        let preemptor: @Sendable (TaskStatus) -> TaskID? = {
+            $0.attempts.first { $0.token == attempt }?.preemptedFor
+        }
+        var status = try await status(waitAtMost: max(.zero, due - NodeDriver.now)) {
+            goesOn($0) || preemptor($0) != nil
+        }
+        if let attempt, let task = status.flatMap(preemptor) {
+            look.preemption = (attempt, task)
+            // The reader hears of it soon, and does not come back at once for more.
+            let pause = min(max(.zero, due - NodeDriver.now), .seconds(1))
+            status = try await self.status(waitAtMost: pause, until: goesOn)
         }
         guard let status else { throw Refusal.removed(self.chunk?.array ?? task) }
         // Said once, when the reader goes on or is done; until then it looks here again.

@@ -1,0 +1,77 @@
+import Cluster
+import Model
+
+/// What can happen with kept room and preemption; a run counts each.
+package enum SharingActivity: String, CaseIterable, Sendable {
+    /// A node asked for tasks while it kept room.
+    case claimBesideKeptRoom = "claims beside kept room"
+    /// A lower priority was started in kept room.
+    case backfill = "backfills"
+    /// A task was stopped for a higher priority.
+    case priorityPreemption = "preemptions by priority"
+    /// A task was stopped for a smaller share.
+    case sharePreemption = "preemptions by share"
+    /// A task was stopped for the one whose kept room it used.
+    case keptRoomPreemption = "preemptions in kept room"
+    /// A chunk of an array was stopped, for any of these reasons.
+    case chunkPreemption = "preempted chunks"
+}
+
+/// Fills the nodes with large and long tasks, of which many are preemptible.
+struct SharingWorkload {
+    /// One submitter's task was stopped for another's share.
+    struct Turn {
+        let stopped: String?
+        let winner: String?
+        /// The tasks that both will run once that is done.
+        var tasks: Set<TaskID>
+    }
+
+    private(set) var isOn = false
+    /// The spec of each container that was created.
+    var specs: [ContainerID: TaskSpec] = [:]
+    /// For each machine, the task that it kept room for when it last asked for claims.
+    var kept: [Int: TaskID] = [:]
+    /// The same for each claim that was granted.
+    var keptAtClaim: [ContainerID: TaskID] = [:]
+    /// The last preemption by share, and the task that it was for.
+    var lastTurn: (task: TaskID, turn: Turn)?
+    private var random: SeededGenerator
+
+    /// How many tasks per node are made large and long, so that the run still ends in time.
+    private static let largeCountPerNode = 8.0
+
+    /// Has its own generator, so that a run without preemption is the same as ever.
+    init(seed: UInt64) {
+        random = SeededGenerator(seed: seed ^ 0x7072_6565_6D70_7421)
+    }
+
+    /// Decides whether the run has preemptible tasks.
+    mutating func draw(for scenario: Scenario) {
+        isOn = scenario.features >= .release3 && random.happens(scenario.preemptionChance)
+    }
+
+    /// Makes a task or an array preemptible, large, both or neither.
+    mutating func equip(_ spec: inout TaskSpec, for scenario: Scenario) {
+        guard isOn, spec.retried.isEmpty else { return }
+        spec.isPreemptible = spec.restart != .never && random.happens(0.6)
+        let share = Self.largeCountPerNode * Double(scenario.nodeCount) / Double(scenario.taskCount)
+        guard spec.array == nil, spec.command.first == "sleep", random.happens(min(share, 0.6))
+        else { return }
+        let seconds = (0.5 + 2 * random.fraction()) * scenario.leaseLength.seconds
+        spec.command[1] = "\(seconds)"
+        let quarters = [1, 2, 2, 2, 4][random.index(below: 5)] as UInt32
+        spec.resources.cpuMillis = scenario.capacity.cpuMillis / 4 * quarters
+        if spec.timeout == nil, random.happens(0.5) { spec.timeout = .seconds(2 * seconds) }
+    }
+
+    /// Shortens the waits before a preemption to fit a run of seconds.
+    func equip(_ configuration: inout NodeConfiguration) {
+        guard isOn else { return }
+        configuration.preemption.priorityWait = .milliseconds(200)
+        configuration.preemption.peerWait = .seconds(2)
+        configuration.preemption.shareWait = .seconds(1)
+        configuration.preemption.runTimeMin = .seconds(1)
+        configuration.preemption.shareInterval = .milliseconds(500)
+    }
+}

@@ -1,0 +1,96 @@
+import Cluster
+import Model
+
+/// Only preemptible tasks are stopped, no node is over its capacity, and kept room stays free.
+///
+/// These go by what clients submitted and by the runtimes' containers, not by the nodes' books.
+extension World {
+    /// A node stops a container for another task.
+    func checkPreemption(_ stop: Preemption, on machine: Machine) {
+        guard !isStudy else { return log.preempted(stop.victim.task, for: stop.task, at: now) }
+        checker.preempted(stop.victim)
+        switch stop.ground {
+        case .priority: count(.priorityPreemption)
+        case .share: count(.sharePreemption)
+        case .keptRoom: count(.keptRoomPreemption)
+        }
+        if arrayChecker.chunk(of: stop.victim.task) != nil { count(.chunkPreemption) }
+        let subject = "\(machine.name) preempted \(stop.victim) for \(stop.task)"
+        guard let victim = submittedSpec(of: stop.victim.task), victim.isPreemptible else {
+            return checker.fail("\(subject), although it is not preemptible", at: now)
+        }
+        guard let winner = submittedSpec(of: stop.task) else { return }
+        let isEntitled =
+            switch stop.ground {
+            case .priority: victim.priority < winner.priority
+            case .share: victim.priority == winner.priority && victim.submitter != winner.submitter
+            case .keptRoom: victim.priority == winner.priority
+            }
+        if !isEntitled { checker.fail("\(subject), which does not come before it", at: now) }
+        if stop.ground == .share { checkTurn(stop, of: victim.submitter, for: winner.submitter) }
+    }
+
+    /// A node asks the lock for tasks.
+    func noteKeptRoom(on machine: Machine) {
+        guard sharing.isOn else { return }
+        sharing.kept[machine.index] = machine.node?.ask { $0.keptRoom }
+        if sharing.kept[machine.index] != nil { count(.claimBesideKeptRoom) }
+    }
+
+    /// The lock has granted one of them.
+    func noteKeptRoom(at claim: ContainerID, on machine: Machine) {
+        if let kept = sharing.kept[machine.index] { sharing.keptAtClaim[claim] = kept }
+    }
+
+    /// Checks a container that the runtime has just been asked to create.
+    func checkCapacity(for spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
+        guard sharing.isOn else { return }
+        sharing.specs[id] = spec
+        let capacity = scenario.capacity(of: machine.index)
+        func fits(_ resources: Resources) -> Bool {
+            resources.cpuMillis <= capacity.cpuMillis
+                && resources.memoryBytes <= capacity.memoryBytes
+        }
+        let used = liveContainers(of: machine).reduce(.zero) { $0 + $1.spec.resources } as Resources
+        if !fits(used) { checker.fail("\(machine.name) is over its capacity with \(id)", at: now) }
+        guard let task = sharing.keptAtClaim[id], let kept = submittedSpec(of: task),
+            spec.priority < kept.priority, !fits(spec.resources + kept.resources)
+        else { return }
+        count(.backfill)
+        guard !spec.isPreemptible, spec.timeout == nil else { return }
+        checker.fail("\(machine.name) gave \(id) the room that it keeps for \(task)", at: now)
+    }
+
+    /// Two submitters never stop each other in turn: not unless something else has started or ended.
+    private func checkTurn(_ stop: Preemption, of stopped: String?, for winner: String?) {
+        if sharing.lastTurn?.task == stop.task, sharing.lastTurn?.turn.stopped == stopped {
+            sharing.lastTurn?.turn.tasks.remove(stop.victim.task)
+            return
+        }
+        let held = machines.flatMap(liveContainers)
+            .filter { [stopped, winner].contains($0.spec.submitter) }.map(\.id.task)
+        if let last = sharing.lastTurn?.turn, last.stopped == winner, last.winner == stopped,
+            last.tasks == Set(held)
+        {
+            checker.fail(
+                "\(winner ?? "nobody") and \(stopped ?? "nobody") stop each other in turn", at: now)
+        }
+        let tasks = Set(held + [stop.task]).subtracting([stop.victim.task])
+        sharing.lastTurn = (stop.task, .init(stopped: stopped, winner: winner, tasks: tasks))
+    }
+
+    private func liveContainers(of machine: Machine) -> [(id: ContainerID, spec: TaskSpec)] {
+        machine.runtime.ids.compactMap { id in
+            if case .ended? = machine.runtime[id]?.phase { return nil }
+            return sharing.specs[id].map { (id, $0) }
+        }
+    }
+
+    /// What a client submitted: the task, or the chunk's array.
+    private func submittedSpec(of task: TaskID) -> TaskSpec? {
+        clients.number(of: arrayChecker.chunk(of: task)?.array ?? task)
+            .map { clients.jobs[$0].spec }
+    }
+
+    private func count(_ activity: SharingActivity) { counts.sharing[activity, default: 0] += 1 }
+}

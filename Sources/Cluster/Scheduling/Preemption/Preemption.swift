@@ -1,0 +1,38 @@
+package import Model
+
+/// One container that is stopped so that another task can start.
+package struct Preemption: Hashable, Sendable {
+    /// Why the waiting task comes first; the raw values are a metric's labels.
+    package enum Ground: String, CaseIterable, Sendable {
+        /// It has a higher priority.
+        case priority
+        /// It has the same priority, and its submitter has a smaller share of the cluster.
+        case share
+        /// The victim was started in room that was kept for it.
+        case keptRoom = "kept_room"
+    }
+
+    /// The container that is stopped.
+    package let victim: ContainerID
+    /// The task that gets its room.
+    package let task: TaskID
+    /// Why it may.
+    package let ground: Ground
+}
+
+/// How long preemption waits; simulations shorten it.
+package struct PreemptionTiming: Hashable, Sendable {
+    /// How long after every node with room would have claimed a task it may stop a lower priority.
+    package var priorityWait: Duration = .seconds(2)
+    /// How long it is left to a peer that seems to have room, and may lack it for a reason of its own.
+    package var peerWait: Duration = .seconds(30)
+    /// How long a task waits before it stops another by share.
+    package var shareWait: Duration = .seconds(60)
+    /// How long a task runs before it may be stopped by share.
+    package var runTimeMin: Duration = .seconds(600)
+    /// How often a node compares shares again, since they change on other nodes.
+    package var shareInterval: Duration = .seconds(10)
+
+    /// The times of a real cluster.
+    package init() {}
+}

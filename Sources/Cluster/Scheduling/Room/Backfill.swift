@@ -1,0 +1,45 @@
+import Model
+
+/// Decides which tasks may use kept room: those that will be gone when it is needed.
+///
+/// Source: Lifka, "The ANL/IBM SP Scheduling System" (JSSPP 1995).
+struct Backfill {
+    let kept: KeptRoom
+    let shares: ClusterShares
+    let inputs: LocalInputs
+    let table: TaskTable
+    let now: Instant
+
+    /// Whether a task may use the room.
+    func admits(_ record: TaskRecord) -> Bool { givesWay(record.spec) || endsInTime(record) }
+
+    /// Whether the task could be stopped for the one that the room is kept for.
+    func givesWay(_ spec: TaskSpec) -> Bool {
+        guard spec.isPreemptible else { return false }
+        guard spec.priority == kept.key.priority else { return spec.priority < kept.key.priority }
+        return shares.share(of: kept.key.submitter) <= shares.share(of: QueueKey(spec).submitter)
+    }
+
+    private func endsInTime(_ record: TaskRecord) -> Bool {
+        guard let timeout = record.spec.timeout else { return false }
+        return now + timeout + record.spec.grace <= kept.backfillEnd
+            && inputs.areComplete(for: record, table)
+    }
+}
+
+/// The images and file trees on this node; a timeout does not cover the time to fetch others.
+struct LocalInputs {
+    let images: Set<ImageDigest>
+    let trees: TreeRetention
+
+    /// Whether a task could start without a fetch.
+    func areComplete(for record: TaskRecord, _ table: TaskTable) -> Bool {
+        guard record.spec.rootfs.imageDigest.map(images.contains) != false,
+            let parents = try? ParentOutputs(for: record.spec, table, mutation: nil)
+        else { return false }
+        let needed =
+            record.spec.submittedTrees + parents.imports.flatMap(\.trees)
+            + record.checkpoints.prefix(1).map(\.tree.digest)
+        return needed.allSatisfy { trees[$0] != nil }
+    }
+}
