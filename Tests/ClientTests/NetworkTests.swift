@@ -27,6 +27,21 @@ import Testing
     }
 
     @Test(arguments: [
+        ("jupyter lab", true), (".venv/bin/jupyter-notebook --port 1", true),
+        ("uv run jupyter lab", true), ("jupyter lab --allow-root", false),
+        ("jupyter nbconvert lab", false), ("echo jupyter lab", false),
+        ("-u nobody jupyter lab", false), ("--image a jupyter lab", false),
+    ])
+    func `only a Jupyter server that would refuse to start gets its flag`(
+        line: String, isAdded: Bool
+    )
+        throws
+    {
+        let spec = try RunCommand.parse(line.split(separator: " ").map(String.init)).spec()
+        #expect(JupyterServer.needsFlag(spec) == isAdded)
+    }
+
+    @Test(arguments: [
         ("socket.gaierror: [Errno -3] Temporary failure in name resolution", true),
         ("fatal: unable to access 'https://a.test/b/': Could not resolve host: a.test", true),
         ("wget: bad address 'a.test'", true), ("OSError: [Errno 101] Network is unreachable", true),

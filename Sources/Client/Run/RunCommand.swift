@@ -82,11 +82,17 @@ struct RunCommand: AsyncParsableCommand {
         }
         try await reporting(code: 125) {
             let connection = try Connection(common.node)
-            let spec = try spec()
+            var spec = try spec()
             let terminal = try terminal()
             let idFile = try idFile.map(IDFile.init)
             let ports = try await PublishedPorts(
                 publish, isDetached: detach, isArray: array.isGiven, connection)
+            if ports != nil, JupyterServer.needsFlag(spec) {
+                spec.command.append(JupyterServer.flag)
+                Output.error(
+                    "client: adding \(JupyterServer.flag), since the task runs as its container's root"
+                )
+            }
             // Before signals are caught: Ctrl-C ends the client, and with it the pull or the upload.
             var (id, submission) = try await prepare(spec, connection)
             let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)

@@ -1,0 +1,23 @@
+import ControlAPI
+
+/// Jupyter's servers exit when they find themselves root, which a task's user is by default.
+enum JupyterServer {
+    /// The flag that lets them start.
+    static let flag = "--allow-root"
+
+    private static let servers = ["lab", "notebook", "server"]
+
+    /// Whether a task starts such a server as root, without the flag.
+    static func needsFlag(_ spec: SpecView) -> Bool {
+        // An image may name another user.
+        guard spec.image == nil, spec.container.user == nil,
+            !spec.command.contains(where: { $0.contains("allow-root") || $0.contains("allow_root") }
+            )
+        else { return false }
+        let words = spec.command.dropFirst(spec.command.starts(with: ["uv", "run"]) ? 2 : 0)
+        let program = words.first?.split(separator: "/").last ?? ""
+        return servers.contains {
+            program == "jupyter-\($0)" || program == "jupyter" && words.dropFirst().first == $0
+        }
+    }
+}
