@@ -64,6 +64,19 @@ import Testing
         #expect(abs(scaled[.waitMean] - real[.waitMean]) < 0.5)
     }
 
+    @Test func `the core preempts in a study, and the victim runs again`() throws {
+        var study = try study([
+            "nodes": "1", "users": "ana(preemptible=yes),ben(priority=1)", "warmup": "0",
+            "probe_scale": "30",
+        ])
+        try study.load(trace: "0,4,1M,100,ana\n20,4,1M,10,ben\n200,1,1M,1,ben")
+        let result = World.study(study)
+        #expect(result.violation == nil)
+        #expect(result.timeline.map(\.task) == [0, 1, 0, 2])
+        #expect(result[.preemptions] == 1 && result.measures[.preemptionReversals] == 0)
+        #expect((0.1...0.15).contains(result[.utilisationLost]))
+    }
+
     /// One node of four cores, measured for 1,000 s.
     private func run(_ tasks: [(user: Int, cores: UInt32, from: Int64)]) -> StudyRun {
         var run = StudyRun(

@@ -89,6 +89,7 @@ extension World {
             spec.resources = task.demand
             spec.submitter = users[task.user].name
             spec.priority = Int32(users[task.user].priority)
+            spec.isPreemptible = users[task.user].isPreemptible
             spec.timeout = task.timeout.map { .nanoseconds($0) }
             let wall = VirtualClock().wall(at: due)
             var job = Job(id: TaskID(at: wall, using: &clients.random), spec: spec)

@@ -110,7 +110,10 @@ extension World {
         if case .vanished? = event { outputChecker.vanished(id) }
         checker.ended(id, exit: exit, because: machine.runtime[id]?.endCause, on: machine.name)
         if isStudy { log.ended(id, at: now) }
-        clients.ended(id.task, exit: exit, at: now)
+        switch machine.runtime[id]?.endCause {
+        case .preempted?: break
+        default: clients.ended(id.task, exit: exit, at: now)
+        }
         checkpointLedger.attempts[id]?.folder.end = (now, exit)
     }
 }

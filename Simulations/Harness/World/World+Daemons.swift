@@ -2,6 +2,7 @@ import Cluster
 import Gossip
 import Lock
 import Model
+import Raft
 
 /// Daemons start, join, stop and crash.
 extension World {
@@ -55,10 +56,7 @@ extension World {
         machine.offer = (configuration.capacity.counts, configuration.devices)
         configuration.architecture = software.architecture(of: machine.index)
         configuration.profile = scenario.profile
-        configuration.probeScale = scenario.probeScale
-        configuration.lock.leaseLength *= scenario.probeScale
-        configuration.lock.leaseLengthWithFewVoters = max(
-            configuration.lock.leaseLengthWithFewVoters, configuration.lock.leaseLength)
+        if scenario.probeScale > 1 { scaleProbes(in: &configuration) }
         configuration.policy = scenario.policy
         configuration.retention = clients.retention
         if let cap = clients.historyCap {
@@ -71,6 +69,17 @@ extension World {
         scenario.mutation?.apply(to: &configuration)
         configuration.signatures = scenario.scheme
         return configuration
+    }
+
+    /// Makes rarer what a node sends only to show that it is there.
+    private func scaleProbes(in configuration: inout NodeConfiguration) {
+        let (lock, scale) = (configuration.lock, scenario.probeScale)
+        configuration.probeScale = scale
+        configuration.lock.leaseLength *= scale
+        configuration.lock.leaseLengthWithFewVoters = max(
+            lock.leaseLengthWithFewVoters, lock.leaseLength * scale)
+        configuration.lock.raft.restInterval = min(
+            lock.raft.restInterval * scale, RaftMessage.restMax)
     }
 
     /// Each copy runs on a machine that was there for no other.
