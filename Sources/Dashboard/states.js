@@ -54,7 +54,7 @@ export function badge(state, text = state) {
  * The states that occur, with their counts.
  * @param {Counts} counts
  */
-export const legend = (counts) => h("div.legend", TASK_STATES.map((state) =>
+export const legend = (counts) => h("div.legend", [...TASK_STATES, "preempted"].map((state) =>
   Boolean(counts[state]) && badge(state, `${number(counts[state] ?? 0)} ${state}`)));
 
 /**

@@ -108,7 +108,7 @@ function attemptsPanel(task) {
     [attempts.some(({ began }) => began) ? "Start and result" : "Result", "wrap", (attempt) => [
       attempt.began && beginning(attempt.began),
       [attempt.exit_code !== null && `exit ${attempt.exit_code}`, attempt.reason].filter(Boolean).join(": "),
-      attempt.preempted_for && [" ", h("a", { href: link(`tasks/${attempt.preempted_for}`) }, "See that task.")],
+      attempt.preempted_for && h("div", "its room went to ", taskLink(attempt.preempted_for)),
     ]],
   ], attempts.slice(-ROWS_MAX).reverse(), (attempt) => attempt.token));
 }
@@ -147,15 +147,12 @@ function use(task) {
   return data && !error && `${cpu(data.usage.cpu_seconds)}, ${bytes(data.memory)} now`;
 }
 
-/**
- * The newest checkpoint, which only those see who may see the task's files.
- * @param {Task} task
- */
+/** @param {Task} task */
 function newestCheckpoint(task) {
   const { checkpoint, spec } = task;
   if (!spec?.checkpoint) return null;
   const every = spec.checkpoint_every_seconds;
-  const none = mayRead(task) && !task.array && (hasEnded(task) ? "none was stored" : "none yet");
+  const none = !task.array && (hasEnded(task) ? "none was stored" : "none yet");
   return [
     checkpoint
       ? [when(checkpoint.time), `, ${bytes(checkpoint.files.size_bytes)}`, checkpoint.final && ", at an attempt's end"]

@@ -34,7 +34,8 @@ export function timelineChart(timeline, nodes, bandHeightMax) {
   const byNode = new Map(nodes.map(({ id }) => [id, []]));
   /** @type {Counts} */
   const counts = {};
-  for (const span of timeline.attempts) {
+  for (const attempt of timeline.attempts) {
+    const span = attempt.preempted ? { ...attempt, state: "preempted" } : attempt;
     if (byNode.get(span.node_id)?.push(span)) counts[span.state] = (counts[span.state] ?? 0) + 1;
   }
   const bands = nodes.map(({ id, name }) => ({ name, spans: byNode.get(id) ?? [] }));
@@ -160,7 +161,7 @@ function paintBar(pen, color, { span, x, y, width, height }) {
  * @param {Bar} bar
  */
 function paintMark(pen, color, { span, x, y, width, height }) {
-  if ((height >= 11 && width >= 14) || !["failed", "lost", "canceled"].includes(span.state)) return;
+  if ((height >= 11 && width >= 14) || !["failed", "lost", "preempted", "canceled"].includes(span.state)) return;
   const square = { x: x + width - 8, y: y + height / 2 - 4, size: 8 };
   pen.fillStyle = color(`${look(span.state).tone}-fill`);
   pen.fillRect(square.x, square.y, square.size, square.size);

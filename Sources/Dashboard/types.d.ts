@@ -27,7 +27,7 @@ type UseHistory = { now_ms: number; series: UseSeries[]; omitted: number };
 
 type Span = {
   task: string; name: string; submitter?: string; node: string; node_id: string; attempt: number; state: string;
-  start_ms: number; end_ms?: number; end_estimated?: boolean; member?: number; members?: number;
+  start_ms: number; end_ms?: number; end_estimated?: boolean; member?: number; members?: number; preempted?: boolean;
 };
 type Timeline = {
   now_ms: number; since_ms: number; until_ms: number; attempts: Span[];

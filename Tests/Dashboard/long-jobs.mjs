@@ -7,7 +7,8 @@ const USE = "[aria-label='CPU and memory']";
 
 export async function watchesLongJobs(page, ids, helpers) {
   await showsAttempts(page, ids, helpers);
-  await showsFailures(page, ids, helpers);
+  await showsCheckpoints(page, helpers);
+  await showsFailures(page, helpers);
 }
 
 /** Checks that the view fits a phone, and that no text has become markup. */
@@ -53,7 +54,31 @@ async function showsAttempts(page, ids, { api, submit, reaches }) {
   });
 }
 
-async function showsFailures(page, ids, { submit, markup }) {
+async function showsCheckpoints(page, { api, submit, reaches }) {
+  const whole = { cpus: 2, constraints: ["node=node2"] };
+  await step("a checkpoint has its age or a warning, and a preempted task resumes from it", async () => {
+    const script = "trap exit TERM; until [ -e /tmp/go ]; do sleep 0.1; done; echo 1 > '<b>/step'; sleep 600 & wait";
+    const id = await submit("resumes", `trap 'touch /tmp/go' USR1; ${script}`, {
+      ...whole, checkpoint: "<b>", checkpoint_every_seconds: 1, preemptible: true, priority: -5,
+    });
+    await page.go(`tasks/${id}`);
+    await page.shows(".callout", "Checkpoint not stored: the folder is missing or empty");
+    await page.shows(".facts", /Checkpoint none yet <b>\/, every 1s .* -5, preemptible/);
+    await api(`/v1/tasks/${id}/signal`, { signal: 10 });
+    await page.shows(".facts", /Checkpoint (now|\d+[sm] ago), \d+ B/);
+    await page.until("the warning goes", () => !document.querySelector("main .callout"));
+    const urgent = await submit("urgent", "true", whole);
+    await page.shows("[aria-label=Attempts] tbody", new RegExp(
+      `^2 running .* began at the checkpoint of [\\d: -]+ 1 preempted .* without a checkpoint .* ${urgent.slice(-8)}$`));
+    await isSound(page);
+    await page.go("timeline");
+    await page.shows(".legend", "1 preempted");
+    await api(`/v1/tasks/${id}/cancel`, {});
+    await reaches(id, "canceled");
+  });
+}
+
+async function showsFailures(page, { submit, markup }) {
   await step("an array lists its failed members in pages, with the ends of their logs", async () => {
     const script = `i=$MAGPIE_ARRAY_INDEX; seq 9; echo '${markup}' $i; [ $((i % 2)) = 0 ] && [ $i != 24 ] || exit 7`;
     const id = await submit("odd", script, { array: { indices: "1-24", chunk: 8 } });
