@@ -205,6 +205,7 @@ extension DataDirectoryTests {
         ["profile": ["moon"]],
         ["steal-policy": ["best"]],
         ["label": ["x"]], ["cpus": ["none"]], ["memory": ["much"]], ["name": ["a b"]],
+        ["shared-dir": ["home"]], ["shared-dir": ["/"]], ["shared-dir": ["/a:b"]],
         ["bind": ["here"]], ["allow-volume": ["relative"]], ["retain": ["long"]],
         ["bind": ["127.0.0.1:70000"]], ["bind": ["::1:7946"]], ["retain": ["3651d"]],
         ["advertise": [":7946"]], ["cpus": ["0"]], ["cpus": ["-1"]],

@@ -68,6 +68,19 @@ struct APIAccessTests {
         }
     }
 
+    @Test func `the role submit cannot mount a shared folder as another user`() async throws {
+        try await withStage(["--shared-dir", "/srv/home"]) { stage in
+            try await stage.login("submit")
+            for source in ["/srv/home/bob", "/srv//./home", "/srv"] {
+                let run = try await stage.client("-N", stage.api, "run", "-v", "\(source):/m", "id")
+                #expect(run.errors.contains("runs as its submitter"), "\(run.errors)")
+            }
+            let other = try await stage.client(
+                "-N", stage.api, "run", "-d", "-v", "/srv/b:/m", "id")
+            #expect(other.code == 0, "\(other.errors)")
+        }
+    }
+
     @Test func `each role may do what it may, and is told what it lacks`() async throws {
         try await withStage { stage in
             let before = try await stage.client("-N", stage.api, "list")

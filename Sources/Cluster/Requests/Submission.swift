@@ -143,6 +143,7 @@ extension TaskSpec {
         let takesCheckpoint = dependencies.contains { $0.upload != nil && $0.condition != .success }
         guard checkpoint == nil, !takesCheckpoint else { return .release3 }
         guard options.network != .outbound else { return .release3 }
+        guard options.hostname != ContainerOptions.nodeHostname else { return .release3 }
         guard scheduleRole == nil, notBefore == nil else { return .schedules }
         guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
         return files == nil ? .initial : .files

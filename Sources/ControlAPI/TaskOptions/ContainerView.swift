@@ -42,7 +42,7 @@ package struct ContainerView: Hashable, Sendable {
         TaskOption(
             "hostname", .init("hostname", value: "name"),
             view: \.container.hostname, spec: \.options.hostname, type: .hostname,
-            help: "Host name of the container (default: magpie)."),
+            help: "Host name of the container, or @node for its node's name (default: magpie)."),
         TaskOption(
             "entrypoint", .init("entrypoint", value: "program"),
             view: \.container.entrypoint, spec: \.options.entrypoint, type: .entrypoint,
@@ -117,8 +117,8 @@ extension OptionType<String, String> {
 
     fileprivate static let hostname =
         text.documenting("maxLength", ContainerOptions.hostnameSizeBytesMax)
-        .accepting(pattern: "^[A-Za-z0-9][A-Za-z0-9.-]*$")
-        .requiring(isHostname) {
+        .accepting(pattern: "^([A-Za-z0-9][A-Za-z0-9.-]*|@node)$")
+        .requiring({ isHostname($0) || $0 == ContainerOptions.nodeHostname }) {
             "\($0) is not a valid host name; use 1 to \(ContainerOptions.hostnameSizeBytesMax) "
                 + "letters, digits, '.' or '-', starting with a letter or digit"
         }

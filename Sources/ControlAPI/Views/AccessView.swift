@@ -78,6 +78,16 @@ package struct AccessView: Codable, Hashable, Sendable {
     package var token: String?
     /// When that expires, as RFC 3339.
     package var expires: String?
+    /// The folders that the answering node shares with others; `nil` from an older node.
+    package var sharedDirs: [String]?
+    /// Whether that node allows tasks its own network; `nil` from an older node.
+    package var hostNetwork: Bool?
+
+    enum CodingKeys: String, CodingKey {
+        case role, name, token, expires
+        case sharedDirs = "shared_dirs"
+        case hostNetwork = "host_network"
+    }
 
     /// Makes a view.
     package init(role: APIRole, name: String? = nil, token: String? = nil, expires: String? = nil) {

@@ -99,7 +99,7 @@ extension APIRoute {
         APIRoute(.get, APIPaths.description, .anyone) { _ in
             { _ in Response(ByteBuffer(bytes: APIDescription.openAPI)) }
         },
-        APIRoute(.get, APIPaths.access, .everyRole) { _ in { try .json(AccessView($0.caller)) } },
+        APIRoute(.get, APIPaths.access, .everyRole) { $0.cluster.access },
         APIRoute(.get, APIPaths.apiTokens, .admin) { $0.apiTokens.list },
         APIRoute(.post, APIPaths.apiTokens, .admin) { $0.apiTokens.create },
         APIRoute(.post, APIPaths.apiTokens + "/{id}/revoke", .admin) { $0.apiTokens.revoke },

@@ -39,6 +39,9 @@ struct SubmissionRules: Sendable {
         spec.submitter = caller.name
         try caller.authorize(priority: spec.priority)
         if caller.isRestricted { try await restrict(&spec, for: caller) }
+        if caller.role == .submit, spec.account == nil, try await mountsSharedFolder(spec) {
+            spec.account = try await account(of: caller, for: spec.options)
+        }
         spec.sketches = try await driver.sketches(for: spec)
         return spec
     }
@@ -85,11 +88,23 @@ struct SubmissionRules: Sendable {
         }
     }
 
-    /// The Unix account for a user's task that mounts a node's files.
+    /// Whether a task would see files in a folder that any member shares.
+    private func mountsSharedFolder(_ spec: TaskSpec) async throws -> Bool {
+        let paths = spec.volumes.map(\.source) + (spec.rootfs.directoryPath.map { [$0] } ?? [])
+        guard !paths.isEmpty else { return false }
+        let labels = try await driver.read { $0.nodes(at: NodeDriver.now).flatMap(\.labels) }
+        let shared = SharedFolder.paths(in: labels)
+        return paths.contains { SharedFolder.isExposed(by: $0, among: shared) }
+    }
+
+    /// The Unix account for a task that mounts a node's files.
     private func account(of caller: Caller, for options: ContainerOptions) async throws
         -> UnixAccount
     {
-        let subject = "a task of the role user with --volume or --rootfs runs as its submitter"
+        let subject =
+            caller.isRestricted
+            ? "a task of the role user with --volume or --rootfs runs as its submitter"
+            : "a task that mounts a shared folder runs as its submitter"
         var found = caller.peer
         if found == nil { found = try await UserDatabase.account(named: caller.name) }
         guard let account = found, account.user != 0 else {

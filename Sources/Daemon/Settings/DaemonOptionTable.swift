@@ -155,6 +155,22 @@ struct DaemonOptionTable {
         help: "Allow volumes and root file systems under this directory. Repeatable.",
         parse: absolute)
 
+    let sharedFolders = DaemonOption<[String]>(
+        repeatable: "shared-dir", value: "dir", completion: .directory,
+        help: """
+            Declare a directory that all nodes have at this path, such as /home on NFS. Slurm jobs \
+            run in it as their submitter. Implies --allow-volume. Repeatable.
+            """
+    ) { text in
+        let path = SharedFolder.normalized(try absolute(text))
+        guard (try? Quantities.volume("\(path):\(path)")) != nil,
+            !DaemonSettings.isUnprintable(path)
+        else {
+            throw BadValue("expected a directory other than /, without '..', ':' or whitespace")
+        }
+        return path
+    }
+
     let capabilitiesAllowed = DaemonOption<[String]>(
         repeatable: "allow-cap", value: "cap",
         help: "Allow tasks to add this Linux capability, such as NET_RAW, or ALL. Repeatable."

@@ -1,4 +1,5 @@
 import Cluster
+import ControlAPI
 import Foundation
 import Logging
 import Model
@@ -85,12 +86,13 @@ struct DaemonSettings {
         apiCertificate = try Self.certificate(read(\.apiCertificate), read(\.apiKey))
         rootfs = try read(\.rootfs)
         runtime = try read(\.runtime)
-        labels = try Self.labels(read(\.labels))
+        let shared = try read(\.sharedFolders)
+        labels = try Self.labels(read(\.labels) + shared.map(SharedFolder.label))
         resources = try ResourceSettings(texts, labels: labels)
         profile = try read(\.profile)
         let untuned = try read(\.policy)
         policy = StealPolicy.named(untuned.name, for: profile) ?? untuned
-        volumesAllowed = try read(\.volumesAllowed)
+        volumesAllowed = try read(\.volumesAllowed) + shared
         capabilitiesAllowed = try read(\.capabilitiesAllowed)
         allowsHostNetwork = try read(\.allowsHostNetwork)
         logLevel = try read(\.logLevel)
@@ -120,7 +122,7 @@ struct DaemonSettings {
         guard labels.reduce(0, { $0 + $1.utf8.count + 2 }) <= labelsSizeBytesMax else {
             throw StartFailure(
                 "--label: the labels exceed \(labelsSizeBytesMax) bytes in total; use fewer or "
-                    + "shorter labels")
+                    + "shorter labels (each --shared-dir is one too)")
         }
         return labels
     }

@@ -67,6 +67,8 @@ package struct ContainerOptions: Hashable, Sendable {
     package static let textSizeBytesMax = 4_096
     /// The longest host name that the kernel takes, in bytes.
     package static let hostnameSizeBytesMax = 64
+    /// The host name that stands for the name of the task's node.
+    package static let nodeHostname = "@node"
 
     /// Makes options that ask for nothing.
     package init() {}

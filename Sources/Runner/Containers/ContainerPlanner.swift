@@ -19,6 +19,9 @@ struct ContainerPlanner {
         var spec = try images.resolve(settled, paths, &notes)
         let edits = try devices.claim(chosen, for: paths)
         spec.environment = edits.environment(between: spec.environment, and: wanted.environment)
+        if spec.options.hostname == ContainerOptions.nodeHostname {
+            spec.options.hostname = bundles.configuration.nodeName
+        }
         if spec.options.hasUserNamespace { letThrough(to: paths) }
         var plan = try plan(spec, devices: edits, for: paths.id)
         if let spec = plan.specWithFiles(of: wanted) {

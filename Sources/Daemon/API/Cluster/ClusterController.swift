@@ -15,6 +15,16 @@ struct ClusterController: Sendable {
         try .json(HealthView(try await driver.read { $0.health(at: NodeDriver.now) }))
     }
 
+    /// What the caller may do, and what this node offers its tasks.
+    func access(_ context: APIContext) async throws -> Response {
+        var view = AccessView(context.caller)
+        let offer = try await driver.read {
+            ($0.configuration.labels, $0.configuration.allowsHostNetwork)
+        }
+        (view.sharedDirs, view.hostNetwork) = (SharedFolder.paths(in: offer.0), offer.1)
+        return try .json(view)
+    }
+
     func tokens(_: APIContext) async throws -> Response {
         try .json(try await driver.read { $0.tokens(at: NodeDriver.now) }.map(TokenStatusView.init))
     }
