@@ -33,13 +33,16 @@ struct ClientCommand: AsyncParsableCommand {
             WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
             DashboardCommand.self, TopCommand.self,
             ExecCommand.self, ForwardCommand.self, ScheduleCommand.self,
-            HealthCommand.self, LimitsCommand.self,
+            HealthCommand.self, SlurmCommand.self, LimitsCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,
         ])
 
     static func main() async {
         // A reader that went away (`client list | head`) is no reason to die by a signal.
         signal(SIGPIPE, SIG_IGN)
+        if let (tool, words) = SlurmTool.called(by: CommandLine.arguments) {
+            Glibc.exit(await tool.run(words, check: checkArguments))
+        }
         let words = withNodeBehindCommand(Array(CommandLine.arguments.dropFirst()))
         // Commands that exit with a program's code have one of their own for errors, as with docker.
         let ownErrorCode: Int32? = ["run", "wait", "exec"].contains(words.first) ? 125 : nil
@@ -103,7 +106,7 @@ extension ClientCommand {
         let isNested =
             rest.first == "nodes"
             && ["list", "drain", "resume", "forget", "evict"].contains(rest.dropFirst().first)
-            || ["image", "limits", "schedule"].contains(rest.first)
+            || ["image", "limits", "schedule", "slurm"].contains(rest.first)
                 && rest.dropFirst().first?.hasPrefix("-") == false
         let names = isNested ? 2 : 1
         return Array(rest.prefix(names)) + words.prefix(count) + rest.dropFirst(names)

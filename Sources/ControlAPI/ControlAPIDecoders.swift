@@ -46,6 +46,7 @@ package enum ControlAPIDecoders {
         json(LimitsView.self),
         json(LogFrame.self),
         json(MemberEndView.self),
+        json(MemberMapView.self),
         json(MemberView.self),
         json(NodeView.self),
         json(OutputsView.self),

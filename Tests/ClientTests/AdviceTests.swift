@@ -38,7 +38,7 @@ import Testing
 
     @Test(
         arguments: [
-            ("squeue -u a", "client list"), ("sbatch job.sh", "client run -d"),
+            ("squeue -u a", "client list"), ("sbatch job.sh", "client slurm sbatch"),
             ("cancle 1", "client cancel"),
             ("schedule pasue a", "client schedule pause"), ("join a:1", "daemon join"),
             ("frobnicate", nil), ("status a b", nil), ("list -o xml", nil),

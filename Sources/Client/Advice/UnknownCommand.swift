@@ -4,7 +4,7 @@ import ArgumentParser
 enum UnknownCommand {
     /// Our command for each of docker's, Slurm's, Ray's and kubectl's.
     private static let spellings: KeyValuePairs<String, [String]> = [
-        "run": ["srun"], "run -d": ["submit", "sbatch", "create"],
+        "run": ["srun"], "run -d": ["submit", "create"], "slurm sbatch": ["sbatch"],
         "list": ["squeue", "queue", "jobs", "tasks"],
         "cancel": ["stop", "scancel", "rm", "delete"],
         "status": ["inspect", "describe", "show"], "logs -f": ["attach", "sattach", "tail"],

@@ -75,6 +75,9 @@ struct RunCommand: AsyncParsableCommand {
         help: "Program and arguments. Optional if --image has a default command.")
     var command: [String] = []
 
+    /// The ID for the task, if the caller has drawn one; it is no option.
+    var chosenID: String?
+
     func run() async throws {
         // What follows no known option counts as the command, a wish for help too.
         if let first = command.first, ["-h", "--help"].contains(first) {
@@ -134,6 +137,7 @@ struct RunCommand: AsyncParsableCommand {
         let entries = try array.readEntries(into: &spec)
         try Self.check(spec)
         if let hint = array.hint(for: spec.command) { Output.error("client: \(hint)") }
+        if let hint = JobScript.hint(for: spec.command) { Output.error("client: \(hint)") }
         let api = BlobAPI(connection: connection)
         let choice = try SoftwareChoice(
             files, for: spec, in: LocalPath(".").resolved ?? "/",
@@ -145,7 +149,7 @@ struct RunCommand: AsyncParsableCommand {
             try await ImagePull(connection: connection).prepare(image, pull ?? .missing)
         }
         // Before any file is read: files that change after the ID's time are not overwritten.
-        let id = Self.newID()
+        let id = chosenID ?? Self.newID()
         var submission = FileSubmission(
             SubmitRequest(id: id, spec: spec, ack: ack), plan, files, entries: entries, to: api)
         try await submission.upload(caches: UploadCacheFolder())

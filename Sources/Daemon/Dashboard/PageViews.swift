@@ -85,78 +85,17 @@ extension TimelineView.Attempt {
     }
 }
 
-/// The reply to `GET /v1/tasks/{id}/members`: an array's members, counted by state in equal cells.
-struct MemberMapView: Encodable {
-    let members: Int
-    /// The positions that the cells cover, from 0; `to` is not one of them.
-    let from: Int
-    let to: Int
-    let cellSize: Int
-    /// The lowest and highest index in each cell.
-    let first: [UInt32]
-    let last: [UInt32]
-    /// For each state that occurs, how many members of each cell are in it.
-    let counts: [String: [Int]]
-
-    enum CodingKeys: String, CodingKey {
-        case members, from, to, first, last, counts
-        case cellSize = "cell_size"
-    }
-
+extension MemberMapView {
     init(_ states: MemberStates, positions: Range<Int>, cellsMax: Int) {
         let (indices, size) = (states.indices, (positions.count + cellsMax - 1) / cellsMax)
         let starts = stride(from: positions.lowerBound, to: positions.upperBound, by: size)
-        (members, cellSize) = (indices.count, size)
-        (from, to) = (positions.lowerBound, positions.upperBound)
-        first = starts.map { indices[$0] }
-        last = starts.map { indices[min($0 + size, positions.upperBound) - 1] }
-        counts = states.counts(in: positions, cellSize: size).reduce(into: [:]) {
-            $0[$1.key.rawValue] = $1.value
-        }
-    }
-}
-
-/// The reply to `GET /v1/tasks/{id}/history` and `GET /v1/nodes/{id}/history`.
-struct UseHistoryView: Encodable {
-    /// What one node has measured.
-    struct Series: Encodable {
-        let node: String
-        let attempt: Int?
-        var intervalSeconds: Int?
-        var samples: [Sample] = []
-        /// Why the node has not said.
-        var unavailable: String?
-
-        enum CodingKeys: String, CodingKey {
-            case node, attempt, samples, unavailable
-            case intervalSeconds = "interval_seconds"
-        }
-    }
-
-    struct Sample: Encodable {
-        let time: Int64
-        let cpus: Double
-        let memory: UInt64
-
-        enum CodingKeys: String, CodingKey {
-            case cpus, memory
-            case time = "time_ms"
-        }
-
-        init(_ sample: TimeSeries<Resources>.Sample) {
-            let amount = AmountView(sample.value)
-            (time, cpus, memory) = (sample.time.milliseconds, amount.cpus, amount.memory)
-        }
-    }
-
-    let now = NodeDriver.wallTime.milliseconds
-    let series: [Series]
-    /// How many earlier attempts are left out.
-    let omitted: Int
-
-    enum CodingKeys: String, CodingKey {
-        case series, omitted
-        case now = "now_ms"
+        self.init(
+            members: indices.count, positions: positions, cellSize: size,
+            first: starts.map { indices[$0] },
+            last: starts.map { indices[min($0 + size, positions.upperBound) - 1] },
+            counts: states.counts(in: positions, cellSize: size).reduce(into: [:]) {
+                $0[$1.key.rawValue] = $1.value
+            })
     }
 }
 

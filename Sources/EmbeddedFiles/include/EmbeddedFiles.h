@@ -15,6 +15,9 @@ typedef struct {
 /// Returns `Sources/ControlAPI/openapi.json`.
 magpie_embedded_file magpie_api_description(void);
 
+/// Returns `Sources/SlurmJob/job.sh`.
+magpie_embedded_file magpie_slurm_job(void);
+
 /// Returns the number of files in `Sources/Dashboard`.
 size_t magpie_dashboard_file_count(void);
 

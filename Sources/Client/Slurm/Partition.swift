@@ -1,0 +1,61 @@
+import ControlAPI
+import NIOHTTP1
+
+/// The nodes that have one label: `partition=NAME`, or any other that is written as `KEY=VALUE`.
+struct Partition: Sendable {
+    /// The partition of all nodes, in which jobs run unless they name another.
+    static let defaultName = "all"
+    private static let key = "partition"
+
+    let name: String
+    let nodes: [NodeView]
+
+    /// The label that its nodes have; `nil` for the default.
+    var label: String? {
+        name == Self.defaultName ? nil : name.isAssignment ? name : "\(Self.key)=\(name)"
+    }
+
+    init(_ name: String, among nodes: [NodeView]) {
+        self.name = name
+        self.nodes = nodes.filter {
+            name == Self.defaultName || $0.labels.contains(name)
+                || $0.values(of: Self.key).contains(name)
+        }
+    }
+
+    /// The default partition, and those that the nodes' labels name.
+    static func all(among nodes: [NodeView]) -> [Partition] {
+        let names = Set(nodes.flatMap { $0.values(of: key) }).subtracting([defaultName])
+        return ([defaultName] + names.sorted()).map { Partition($0, among: nodes) }
+    }
+}
+
+extension NodeView {
+    /// The key of the labels that `--constraint` names.
+    static let featureKey = "feature"
+
+    /// The values of its labels with a key.
+    func values(of key: String) -> [String] {
+        labels.compactMap(\.keyAndValue).filter { $0.key == key }.map(\.value)
+    }
+
+    var wholeCPUs: Int { Int(cpus) }
+    var mebibytes: Int { Int(memory >> 20) }
+    /// Whether it answers.
+    var isUp: Bool { ["alive", "suspect"].contains(state) }
+}
+
+extension Connection {
+    /// The members that run tasks, or will when they are back, in order of names.
+    func computeNodes() async throws -> [NodeView] {
+        try await ask(.GET, APIPaths.nodes, as: [NodeView].self)
+            .filter { !["left", "evicted"].contains($0.state) }
+            .filter { $0.eligible || $0.drain != nil || !$0.isUp }
+            .sorted { $0.name < $1.name }
+    }
+
+    /// Who the node takes the caller for, and what it offers.
+    func access() async throws -> AccessView {
+        try await ask(.GET, APIPaths.access, as: AccessView.self)
+    }
+}

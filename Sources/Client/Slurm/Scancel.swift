@@ -1,0 +1,111 @@
+import ArgumentParser
+import ControlAPI
+import Glibc
+import Model
+import NIOHTTP1
+
+/// `scancel`: cancels jobs, or sends them a signal.
+struct Scancel: SlurmProgram {
+    static let options = SlurmOption.list(
+        """
+        account,A= batch,b clusters,M= full,f jobname= me name,n= nodelist,w= partition,p= quiet,Q signal,s=
+        state,t= user,u= verbose,v
+        """)
+
+    private static let selectors = [
+        "account", "jobname", "me", "name", "nodelist", "partition", "state", "user",
+    ]
+
+    private let arguments: SlurmArguments
+    private let ids: [JobID]
+    /// `nil` to cancel.
+    private let signal: Int32?
+
+    init(_ arguments: SlurmArguments) throws {
+        self.arguments = arguments
+        if let step = arguments.operands.first(where: { $0.contains(".") }) {
+            throw ClientFailure("the step \(step) is not supported: name the whole job")
+        }
+        ids = try JobID.list(arguments.operands)
+        guard !ids.isEmpty || Self.selectors.contains(where: arguments.has) else {
+            throw ClientFailure("No job identification provided")
+        }
+        let number = try arguments["signal"].map { try Quantities.signal($0) }
+        signal = number == SIGKILL ? nil : number
+    }
+
+    func run() async throws {
+        let connection = try Connection(nil)
+        var filter = try await JobFilter(arguments, connection)
+        filter.ids = ids
+        let states = try JobState.set(arguments.list("state")) ?? filter.states
+        filter.states = states.intersection([.pending, .running])
+        if ids.isEmpty, filter.users.isEmpty {
+            let access = try await connection.access()
+            if access.role != .admin, let name = access.name { filter.users = [name] }
+        }
+        let list = JobList(connection)
+        let tasks = try await list.tasks(filter).filter { !$0.isTerminal }
+        var failures: [(id: String, cause: String)] = []
+        if signal != nil {
+            let known = Set(tasks.map { JobID.number(of: $0.id) })
+            failures = ids.filter { !known.contains($0.number) }
+                .map { ("\($0.number)", "Invalid job id specified") }
+        }
+        // Children first, and those that wait before those that run: none starts because another ends.
+        for task in tasks.reversed().sorted(by: { $0.state == "queued" && $1.state != "queued" }) {
+            let isWhole =
+                signal == nil && filter.members(of: task) == nil && filter.nodes.isEmpty
+                && filter.states.count == 2
+            var jobs = [Job(task: task, part: .whole, state: JobState(task), run: task)]
+            if !isWhole { jobs = try await selection(in: task, filter, list) }
+            for job in jobs {
+                do {
+                    try await reporting { try await stop(job, connection) }
+                } catch let failure as ClientFailure {
+                    failures.append((job.id, failure.message))
+                }
+            }
+        }
+        for (id, cause) in failures {
+            Output.error("scancel: error: Kill job error on job id \(id): \(cause)")
+        }
+        guard failures.isEmpty else { throw ExitCode(1) }
+    }
+
+    /// The chosen jobs of a task; a cancel of all that is left of an array is one of the array.
+    private func selection(in task: TaskView, _ filter: JobFilter, _ list: JobList) async throws
+        -> [Job]
+    {
+        let jobs = try await list.jobs(of: [task], filter)
+        guard signal == nil else { return jobs.filter { $0.state == .running } }
+        let open = try await list.jobs(of: task, in: [.pending, .running])
+        guard !jobs.isEmpty, jobs.map(\.id) == open.map(\.id) else { return jobs }
+        return [Job(task: task, part: .whole, state: JobState(task), run: task)]
+    }
+
+    private func stop(_ job: Job, _ connection: Connection) async throws {
+        if arguments.has("verbose") {
+            Output.error("scancel: \(signal == nil ? "Terminating" : "Signaling") job \(job.id)")
+        }
+        var path = APIPaths.task(job.task.id)
+        switch job.part {
+        case .whole where signal == nil:
+            try await connection.ask(.POST, "\(path)/cancel")
+            return
+        case .whole: break
+        case .member(let index, _) where job.state == .running: path += "_\(index)"
+        case .member, .members:
+            throw ClientFailure(
+                "a member that has not started cannot be canceled alone; cancel its array with: "
+                    + "scancel \(job.number)")
+        }
+        var number = signal ?? JobSignal.cancel
+        if let signal, job.task.isSlurmJob {
+            let audience: JobSignal.Audience =
+                arguments.has("full") ? .all : arguments.has("batch") ? .script : .steps
+            number = try JobSignal.request(signal, for: audience)
+        }
+        try await connection.ask(.POST, "\(path)/signal", SignalRequest(signal: number))
+    }
+}

@@ -1,0 +1,183 @@
+import ControlAPI
+import Model
+
+/// The state of a job, by Slurm's name.
+enum JobState: String, CaseIterable, Sendable {
+    case pending = "PENDING"
+    case running = "RUNNING"
+    case completed = "COMPLETED"
+    case failed = "FAILED"
+    case canceled = "CANCELLED"
+    case timeout = "TIMEOUT"
+    case outOfMemory = "OUT_OF_MEMORY"
+    case nodeFailure = "NODE_FAIL"
+
+    /// Slurm's other states, which no job has here.
+    private static let others = """
+        SUSPENDED S PREEMPTED PR BOOT_FAIL BF DEADLINE DL COMPLETING CG CONFIGURING CF RESIZING RS \
+        REQUEUED RQ REQUEUE_HOLD RH REVOKED RV SPECIAL_EXIT SE STOPPED ST
+        """.split(separator: " ").map(String.init)
+
+    var code: String {
+        switch self {
+        case .pending: "PD"
+        case .running: "R"
+        case .completed: "CD"
+        case .failed: "F"
+        case .canceled: "CA"
+        case .timeout: "TO"
+        case .outOfMemory: "OOM"
+        case .nodeFailure: "NF"
+        }
+    }
+
+    /// The states of the tasks that may be in this one.
+    var taskStates: [TaskState] {
+        switch self {
+        case .pending: [.queued, .claimed]
+        case .running: [.running]
+        case .completed: [.complete]
+        case .failed, .timeout, .outOfMemory: [.failed]
+        case .canceled: [.canceled, .failed]
+        case .nodeFailure: [.lost]
+        }
+    }
+
+    init(_ task: TaskView) {
+        switch TaskState(rawValue: task.state) {
+        case .running: self = .running
+        case .complete: self = .completed
+        case .canceled: self = .canceled
+        case .lost: self = .nodeFailure
+        case .failed:
+            if case .timedOut = OutcomeReason(task.reason).cause {
+                self = .timeout
+            } else if task.outOfMemory {
+                self = .outOfMemory
+            } else {
+                self =
+                    task.isSlurmJob && task.exitCode == 128 + JobSignal.cancel ? .canceled : .failed
+            }
+        default: self = .pending
+        }
+    }
+
+    /// Reads names and codes, in either case; `nil` for an empty list.
+    static func set(_ words: [String]) throws -> Set<JobState>? {
+        guard !words.isEmpty else { return nil }
+        let states = try words.flatMap { word -> [JobState] in
+            let name = word.uppercased()
+            let found = allCases.filter { [$0.rawValue, $0.code, "ALL"].contains(name) }
+            guard found.isEmpty, !others.contains(name) else { return found }
+            throw ClientFailure(
+                "Invalid job state specified: \(word); use one of "
+                    + allCases.map(\.rawValue).joined(separator: ", "))
+        }
+        return Set(states)
+    }
+}
+
+/// One line of `squeue` or `sacct`: a task, a member of an array, or members that have not started.
+struct Job: Sendable {
+    /// What the line is of its array.
+    enum Part: Sendable {
+        case whole
+        case member(UInt32, last: UInt32?)
+        case members(MemberIndices)
+    }
+
+    /// The task or array, whose labels describe the job.
+    let task: TaskView
+    let part: Part
+    let state: JobState
+    /// The task or member as it ran or waits; `nil` for members that have not started.
+    let run: TaskView?
+
+    /// The words of `squeue` for the kinds of waits.
+    private static let waits = [
+        "parents": "Dependency", "start_time": "BeginTime", "backoff": "BeginTime",
+        "array_limit": "JobArrayTaskLimit", "no_eligible_node": "BadConstraints",
+        "drained": "ReqNodeNotAvail", "absent_node": "ReqNodeNotAvail",
+        "no_quorum": "SystemFailure",
+        "turn": "Priority",
+    ]
+
+    var number: Int { JobID.number(of: task.id) }
+    /// As in `81234_[2-9%2]`.
+    var id: String {
+        guard let indices else { return "\(number)" }
+        return "\(number)_" + (UInt32(indices) == nil ? "[\(indices)]" : indices)
+    }
+    /// The job's own `SLURM_JOB_ID`.
+    var rawID: Int {
+        guard case .member(let index, let last) = part else { return number }
+        return JobID.number(ofMember: index, in: number, last: last)
+    }
+    /// As in `2-9%2`.
+    var indices: String? {
+        switch part {
+        case .whole: nil
+        case .member(let index, _): "\(index)"
+        case .members(let all): all.description + (task[.throttle].map { "%\($0)" } ?? "")
+        }
+    }
+
+    var name: String {
+        task[.name] ?? task.name ?? task.command.first.flatMap { LocalPath($0).names.last }
+            ?? "task"
+    }
+    var user: String { task.submitter ?? "nobody" }
+    var partition: String { task[.partition] ?? Partition.defaultName }
+    var cpus: Int {
+        task[.cpus].flatMap { UInt16($0) }.map(Int.init) ?? Int((task.spec?.cpus ?? 1).rounded(.up))
+    }
+    var memory: String? { task[.memory].flatMap { Int($0) }.map(SlurmText.size) }
+    /// As in `cpu=2,mem=4G,node=1`.
+    var resources: String {
+        let parts = [
+            "cpu=\(cpus)", task[.gpus].map { "gres/gpu=\($0)" }, memory.map { "mem=\($0)" },
+            "node=1",
+        ]
+        return parts.compactMap { $0 }.joined(separator: ",")
+    }
+    var node: String? { state == .pending ? nil : run?.node }
+
+    var submitted: WallTime? { WallTime(api: task.submitted) }
+    var started: WallTime? { state == .pending ? nil : WallTime(api: run?.started) }
+    var ended: WallTime? { isOpen ? nil : (run ?? task).endTime }
+    /// When it has ended, or else when its time limit ends it.
+    var expectedEnd: WallTime? {
+        ended ?? started.flatMap { start in limitSeconds.map { start + .seconds($0) } }
+    }
+    var isOpen: Bool { state == .pending || state == .running }
+    var limitSeconds: Int? { task[.minutes].flatMap { UInt32($0) }.map { Int($0) * 60 } }
+    var elapsedSeconds: Int {
+        guard let started, let end = isOpen ? .now : ended else { return 0 }
+        return Int(max(0, end.milliseconds / 1_000 - started.milliseconds / 1_000))
+    }
+
+    func limit(isShort: Bool) -> String {
+        limitSeconds.map { SlurmText.duration($0, isShort: isShort) } ?? "UNLIMITED"
+    }
+
+    /// The exit code, or else the signal that ended the script.
+    var exit: (code: Int32, signal: Int32) {
+        if state == .outOfMemory { return (0, 125) }
+        guard state == .failed else { return (0, 0) }
+        let code = run?.exitCode ?? 1
+        return (129..<160).contains(code) ? (0, code - 128) : (code, 0)
+    }
+    var exitText: String { "\(exit.code):\(exit.signal)" }
+
+    /// Why it is in its state, in one of Slurm's words.
+    var why: String {
+        switch state {
+        case .pending: task.waiting.flatMap { Self.waits[$0.kind] } ?? "Resources"
+        case .failed: "NonZeroExitCode"
+        case .timeout: "TimeLimit"
+        case .outOfMemory: "OutOfMemory"
+        case .nodeFailure: "NodeDown"
+        case .running, .completed, .canceled: "None"
+        }
+    }
+}

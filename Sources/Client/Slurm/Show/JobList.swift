@@ -1,0 +1,162 @@
+import ControlAPI
+import Model
+import NIOHTTP1
+
+/// Which jobs a command means; an empty list stands for any.
+struct JobFilter {
+    var ids: [JobID] = []
+    var states = Set(JobState.allCases)
+    var users: [String] = []
+    var names: [String] = []
+    var partitions: [String] = []
+    var accounts: [String] = []
+    var nodes: [String] = []
+    /// Leaves out the jobs that ended before this time.
+    var since: WallTime?
+
+    /// Reads the options that `squeue`, `sacct` and `scancel` spell alike.
+    init(_ arguments: SlurmArguments, _ connection: Connection) async throws {
+        users = arguments.list("user")
+        if arguments.has("me") { users = [try await connection.access().name ?? ""] }
+        names = arguments.list("name", "jobname")
+        partitions = arguments.list("partition")
+        accounts = arguments.list("account", "accounts")
+        nodes = try SlurmText.hosts(arguments["nodelist"] ?? "")
+    }
+
+    /// Whether a task or array has the wanted user, name, partition and account.
+    func admits(_ task: TaskView) -> Bool {
+        let job = Job(task: task, part: .whole, state: .pending, run: nil)
+        return [
+            (users, job.user), (names, job.name), (partitions, job.partition),
+            (accounts, task[.account] ?? ""),
+        ].allSatisfy { $0.0.isEmpty || $0.0.contains($0.1) }
+    }
+
+    /// The members of an array that the IDs name; `nil` for all.
+    func members(of task: TaskView) -> Set<UInt32>? {
+        let named = ids.filter { $0.number == JobID.number(of: task.id) }.map(\.members)
+        guard !named.isEmpty, !named.contains(nil) else { return nil }
+        return Set(named.flatMap { $0?.prefix(JobPlan.membersMax) ?? MemberIndices()[...] })
+    }
+}
+
+/// Finds jobs through the API's lists of tasks and members.
+struct JobList: Sendable {
+    private let connection: Connection
+
+    /// How many requests are under way at once.
+    private static let requestsMax = 16
+    /// How many members one request may ask for.
+    private static let pageSize = 10_000
+
+    init(_ connection: Connection) { self.connection = connection }
+
+    /// The tasks and arrays that may have such jobs, oldest first.
+    func tasks(_ filter: JobFilter) async throws -> [TaskView] {
+        var found: [TaskView] = []
+        if filter.ids.isEmpty {
+            // An array that has not ended may have members in any state, and one that has in any other.
+            let isOpenOnly = filter.states.isSubset(of: [.pending, .running])
+            try await connection.forEachTask(
+                in: isOpenOnly ? TaskState.open : [],
+                submitter: filter.users.count == 1 ? filter.users[0] : nil,
+                window: TaskWindow(since: filter.since)
+            ) { if filter.admits($0) { found.append($0) } }
+        } else {
+            let numbers = Array(Set(filter.ids.map(\.number)))
+            found = try await each(numbers) { try await JobID(number: $0).task(connection) }
+                .filter(filter.admits)
+        }
+        return found.sorted { $0.id < $1.id }
+    }
+
+    /// The jobs of those tasks that the filter admits.
+    func jobs(of tasks: [TaskView], _ filter: JobFilter) async throws -> [Job] {
+        var all: [Job] = []
+        for task in tasks {
+            all += try await jobs(of: task, in: filter.states, only: filter.members(of: task))
+        }
+        return all.filter { filter.nodes.isEmpty || filter.nodes.contains($0.node ?? "") }
+    }
+
+    /// The tasks with the reasons for their waits, which a list lacks.
+    func explaining(_ tasks: [TaskView]) async throws -> [TaskView] {
+        try await each(tasks) { task in
+            let mayWait = task.state == "queued" || task.array?.counts["queued"] ?? 0 > 0
+            return mayWait && task.waiting == nil ? try await view(of: task.id) : task
+        }
+    }
+
+    /// The lines of one task; an array that `client run` has submitted is one line, whatever its size.
+    func jobs(of task: TaskView, in states: Set<JobState>, only wanted: Set<UInt32>? = nil)
+        async throws -> [Job]
+    {
+        guard let array = task.array, task.isSlurmJob, array.members <= JobPlan.membersMax else {
+            let job = Job(task: task, part: .whole, state: JobState(task), run: task)
+            return states.contains(job.state) && wanted == nil ? [job] : []
+        }
+        let all = try await members(of: task, count: array.members)
+        let chosen = all.filter { wanted?.contains($0.index) ?? true }
+        // The map may be a moment old, so a member that it shows as running may have ended.
+        let asked = Set(states.flatMap(\.taskStates) + [.claimed, .running])
+        let isStale = { (state: TaskState) in task.isTerminal && state == .queued }
+        let begun = chosen.filter {
+            isStale($0.state) || $0.state != .queued && asked.contains($0.state)
+        }
+        let last = all.last?.index
+        var jobs = try await each(begun.map(\.index)) { index -> Job? in
+            try await view(of: "\(task.id)_\(index)").map {
+                Job(task: task, part: .member(index, last: last), state: JobState($0), run: $0)
+            }
+        }
+        let queued = chosen.filter { $0.state == .queued && !isStale($0.state) }
+        if !queued.isEmpty {
+            let indices = MemberIndices(rising: queued.map(\.index))
+            jobs.append(Job(task: task, part: .members(indices), state: .pending, run: nil))
+        }
+        return jobs.filter { states.contains($0.state) }
+    }
+
+    private func members(of task: TaskView, count: Int) async throws
+        -> [(index: UInt32, state: TaskState)]
+    {
+        var members: [(index: UInt32, state: TaskState)] = []
+        for start in stride(from: 0, to: count, by: Self.pageSize) {
+            let end = min(start + Self.pageSize, count)
+            let path = "\(APIPaths.members(task.id))?from=\(start)&to=\(end)&cells=\(Self.pageSize)"
+            let map = try await connection.ask(.GET, path, as: MemberMapView.self)
+            for (name, counts) in map.counts {
+                guard let state = TaskState(rawValue: name) else { continue }
+                members += zip(map.first, counts).filter { $0.1 > 0 }.map { ($0.0, state) }
+            }
+        }
+        return members.sorted { $0.index < $1.index }
+    }
+
+    /// A task or member; `nil` if it was collected meanwhile.
+    private func view(of id: String) async throws -> TaskView? {
+        do {
+            return try await connection.ask(.GET, APIPaths.task(id), as: TaskView.self)
+        } catch let error as ServerError where error.code == "not_found" {
+            return nil
+        }
+    }
+
+    /// The answers for some items, in their order.
+    private func each<Item: Sendable, Answer: Sendable>(
+        _ items: [Item], _ ask: @escaping @Sendable (Item) async throws -> Answer?
+    ) async throws -> [Answer] {
+        try await withThrowingTaskGroup(of: (Int, Answer?).self) { group in
+            var answers = [Answer?](repeating: nil, count: items.count)
+            for (position, item) in items.enumerated() {
+                if position >= Self.requestsMax, let (done, answer) = try await group.next() {
+                    answers[done] = answer
+                }
+                group.addTask { (position, try await ask(item)) }
+            }
+            for try await (done, answer) in group { answers[done] = answer }
+            return answers.compactMap { $0 }
+        }
+    }
+}

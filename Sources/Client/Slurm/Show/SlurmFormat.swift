@@ -1,0 +1,115 @@
+import ControlAPI
+import Foundation
+
+/// A column that `squeue` or `sinfo` can show.
+struct SlurmField<Row>: Sendable {
+    /// Its letter in `--format`.
+    let letter: Character
+    /// Its name in `--Format`.
+    let name: String
+    let title: String
+    let value: @Sendable (Row) -> String
+
+    init(
+        _ letter: Character, _ name: String, _ title: String,
+        _ value: @escaping @Sendable (Row) -> String
+    ) {
+        (self.letter, self.name, self.title, self.value) = (letter, name, title, value)
+    }
+}
+
+/// A line's layout for `squeue` or `sinfo`, from `--format` or `--Format`.
+struct SlurmFormat<Row> {
+    private struct Column {
+        let field: SlurmField<Row>
+        /// 0 for as wide as the value.
+        let width: Int
+        let isRightAligned: Bool
+        /// The text after it.
+        var suffix: String
+    }
+
+    private var prefix = ""
+    private var columns: [Column] = []
+
+    private static var widthMax: Int { 4_096 }
+
+    /// Reads the later of both options, or else `usual`.
+    init(_ arguments: SlurmArguments, usual: String, _ fields: [SlurmField<Row>]) throws {
+        let given = arguments.last(of: "format", "Format")
+        if let given, given.name == "Format" {
+            try read(names: given.value, fields)
+        } else {
+            try read(letters: given?.value ?? usual, fields)
+        }
+    }
+
+    var fields: [SlurmField<Row>] { columns.map(\.field) }
+    var header: String { line(\.title) }
+
+    func line(of row: Row) -> String { line { $0.value(row) } }
+
+    /// The line that `--long` puts above the header.
+    static var dateLine: String {
+        let formatter = DateFormatter()
+        formatter.locale = Locale(identifier: "en_US_POSIX")
+        formatter.dateFormat = "EEE MMM dd HH:mm:ss yyyy"
+        return formatter.string(from: Date())
+    }
+
+    /// Writes the lines; users' texts are escaped already, and the format's own tabs must stay.
+    func write(_ rows: [Row], hasHeader: Bool) {
+        let lines = (hasHeader ? [header] : []) + rows.map(line(of:))
+        try? Output.deliver(lines.map { $0 + "\n" }.joined().utf8, to: 1)
+    }
+
+    private func line(_ text: (SlurmField<Row>) -> String) -> String {
+        columns.reduce(prefix) { line, column in
+            let whole = TerminalText.escaped(text(column.field))
+            let cut = column.width == 0 ? whole : String(whole.prefix(column.width))
+            let blanks = String(repeating: " ", count: max(0, column.width - cut.count))
+            return line + (column.isRightAligned ? blanks + cut : cut + blanks) + column.suffix
+        }
+    }
+
+    /// Reads `%[.][WIDTH]LETTER` with any text between.
+    private mutating func read(letters text: String, _ fields: [SlurmField<Row>]) throws {
+        let parts = text.fields(separatedBy: "%")
+        prefix = parts.first ?? ""
+        for part in parts.dropFirst() {
+            let letter = part.first { !".0123456789".contains($0) }
+            guard let field = fields.first(where: { $0.letter == letter }) else {
+                let known = fields.map { "%\($0.letter)" }.joined(separator: " ")
+                throw ClientFailure("--format: %\(part) is not supported; use one of \(known)")
+            }
+            try add(field, layout: part, usualWidth: 0)
+            columns[columns.count - 1].suffix.removeFirst()
+        }
+    }
+
+    /// Reads `NAME[:[.][WIDTH][SUFFIX]]`, separated by commas.
+    private mutating func read(names text: String, _ fields: [SlurmField<Row>]) throws {
+        for item in text.fields(separatedBy: ",") {
+            let name = item.prefix { $0 != ":" }
+            guard let field = fields.first(where: { $0.name.lowercased() == name.lowercased() })
+            else {
+                let known = fields.map(\.name).joined(separator: ", ")
+                throw ClientFailure("--Format: \(name) is not supported; use one of \(known)")
+            }
+            let layout = String(item.dropFirst(name.count + 1))
+            try add(field, layout: layout, usualWidth: name == item ? 20 : 0)
+        }
+    }
+
+    private mutating func add(_ field: SlurmField<Row>, layout: String, usualWidth: Int) throws {
+        let rest = layout.dropFirst(layout.hasPrefix(".") ? 1 : 0)
+        let digits = rest.prefix { "0123456789".contains($0) }
+        guard let width = digits.isEmpty ? usualWidth : Int(digits), width <= Self.widthMax else {
+            throw ClientFailure("the width \(digits) is too large; the limit is \(Self.widthMax)")
+        }
+        columns.append(
+            Column(
+                field: field, width: width, isRightAligned: layout.hasPrefix("."),
+                suffix: String(rest.dropFirst(digits.count))))
+    }
+}

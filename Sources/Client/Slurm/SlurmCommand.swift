@@ -1,0 +1,86 @@
+import ArgumentParser
+import ControlAPI
+import Foundation
+import Glibc
+
+/// `client slurm`: Slurm's commands, which `SlurmTool` runs before this is parsed.
+struct SlurmCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "slurm", abstract: "Use Slurm's commands and job scripts.",
+        discussion: """
+            The client provides sbatch, srun, squeue, sacct, scancel, sinfo and scontrol. Run one \
+            as 'client slurm sbatch job.sh', or put them all on PATH with 'client slurm env'. They \
+            use the node in MAGPIE_NODE, or else the daemon on this machine.
+            """,
+        subcommands: [SlurmEnvCommand.self])
+}
+
+/// `client slurm env`: links the tools' names to the client, and prints how a shell finds them.
+struct SlurmEnvCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "env", abstract: "Print shell commands that put Slurm's commands on PATH.",
+        discussion: """
+            The commands are links to the client in ~/.local/share/magpie-slurm. If a real Slurm \
+            is on PATH, nothing is printed unless you add --shadow.
+
+            Example:
+              eval "$(client slurm env)"
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Flag(help: "Put the commands first on PATH even if that hides a real Slurm.")
+    var shadow = false
+
+    func run() throws {
+        let variables = ProcessInfo.processInfo.environment
+        guard let client = LocalPath("/proc/self/exe").resolved else {
+            throw ClientFailure("slurm env: cannot find the client's own file; mount /proc")
+        }
+        let folder = try Self.folder(variables)
+        let path = variables["PATH"]?.fields(separatedBy: ":") ?? []
+        let isActive = path.first == folder
+        if !shadow, !isActive, let other = Self.otherSlurm(on: path, own: folder, client: client) {
+            throw ClientFailure(
+                "slurm env: this would hide \(other); add --shadow to do that, or run the "
+                    + "commands as: client slurm sbatch")
+        }
+        try Self.link(in: folder, to: client)
+        if let node = common.node { Output.line("export MAGPIE_NODE=\(RunLine.quoted(node));") }
+        if !isActive { Output.line("export PATH=\(RunLine.quoted(folder)):\"$PATH\";") }
+    }
+
+    private static func folder(_ variables: [String: String]) throws -> String {
+        let places = [variables["XDG_DATA_HOME"], variables["HOME"].map { "\($0)/.local/share" }]
+        guard let data = places.compactMap({ $0 }).first(where: \.isAbsolutePath),
+            !data.contains(":")
+        else {
+            throw ClientFailure(
+                "slurm env: set HOME or XDG_DATA_HOME to an absolute path without a colon")
+        }
+        return LocalPath("\(data)/magpie-slurm").normalized
+    }
+
+    /// A command of another Slurm that a shell finds now.
+    private static func otherSlurm(on path: [String], own folder: String, client: String) -> String?
+    {
+        SlurmTool.allCases.lazy
+            .compactMap { LocalCommand.find($0.rawValue, in: ".", searchPath: path) }
+            .first { !$0.lies(in: folder) && LocalPath($0).resolved != client }
+    }
+
+    private static func link(in folder: String, to client: String) throws {
+        try? FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        for tool in SlurmTool.allCases {
+            let (link, fresh) = ("\(folder)/\(tool.rawValue)", "\(folder)/.\(UUID().uuidString)")
+            // Other shells may be using the link meanwhile.
+            guard LocalPath(link).linkTarget != client else { continue }
+            guard symlink(client, fresh) == 0, rename(fresh, link) == 0 else {
+                let cause = String(cString: strerror(errno))
+                unlink(fresh)
+                throw ClientFailure(
+                    "slurm env: cannot create \(link): \(cause); set XDG_DATA_HOME to a folder "
+                        + "that you can write")
+            }
+        }
+    }
+}

@@ -1,0 +1,61 @@
+import ControlAPI
+import Model
+
+/// The value of `--dependency`.
+struct JobDependencies {
+    private var parents: [(job: JobID, option: String)] = []
+    private var isSingleton = false
+
+    /// The option of `client run` for each of Slurm's conditions.
+    private static let conditions = [
+        "afterok": "--after", "afterany": "--after-any", "afternotok": "--after-failure",
+    ]
+
+    init(_ text: String) throws {
+        func refusal(_ advice: String) -> ClientFailure {
+            ClientFailure("--dependency \(text) is not supported: \(advice)")
+        }
+        guard !text.contains("?") else { throw refusal("all conditions must hold; use commas") }
+        for item in text.fields(separatedBy: ",") where !item.isEmpty {
+            guard item != "singleton" else {
+                isSingleton = true
+                continue
+            }
+            let words = (UInt32(item) == nil ? item : "afterany:\(item)").fields(separatedBy: ":")
+            guard let option = Self.conditions[words[0]] else {
+                throw refusal("use afterok, afterany, afternotok or singleton")
+            }
+            guard words.count > 1, !words.contains("") else {
+                throw ClientFailure("Job dependency problem: \(item) lacks a job ID")
+            }
+            parents += try words.dropFirst().map { (try JobID($0), option) }
+        }
+        guard parents.allSatisfy({ $0.job.members == nil }) else {
+            throw refusal("a job can wait only for a whole array")
+        }
+    }
+
+    /// Finds the parents, and returns the options of `client run` that wait for them.
+    ///
+    /// A job that `sendsFolder` also gets the files of the parents that must succeed, which it would
+    /// find in a shared folder.
+    func runOptions(name: String, submitter: String?, sendsFolder: Bool, _ connection: Connection)
+        async throws -> [String]
+    {
+        var options: [String] = []
+        for (job, option) in parents {
+            guard let task = try await job.task(connection) else {
+                throw ClientFailure("Job dependency problem: there is no job \(job.number)")
+            }
+            let takesFiles = sendsFolder && option == "--after" && task.spec?.files != nil
+            options.append("\(takesFiles ? "--upload-from" : option)=\(task.id)")
+        }
+        guard isSingleton else { return options }
+        let namesakes = TaskFilter(labels: [JobLabel.name.setting(name)])
+        let earlier = try await connection.tasks(
+            in: TaskState.open, namesakes, submitter: submitter,
+            window: TaskWindow(limit: Dependency.countMax - min(parents.count, 1))
+        ) { $0.id }
+        return options + earlier.items.map { "--after-any=\($0)" }
+    }
+}

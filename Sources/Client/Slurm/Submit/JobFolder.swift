@@ -1,0 +1,51 @@
+import ControlAPI
+import Glibc
+import Model
+
+/// The folder in which a job starts: one that the nodes share, or a copy that is sent as `/work`.
+struct JobFolder {
+    /// The absolute path on this machine.
+    let path: String
+    /// All shared folders, if the job starts in one; otherwise none.
+    let shared: [String]
+
+    var isShared: Bool { !shared.isEmpty }
+
+    /// Finds the folder that `--chdir` names, or else the current one, among the shared `folders`.
+    init(_ wanted: String?, shared folders: [String]) throws {
+        let folder = LocalPath(wanted ?? ".")
+        guard folder.type == S_IFDIR, let real = folder.resolved else {
+            throw ClientFailure("--chdir \(folder.text): there is no such folder")
+        }
+        // A shared folder may be a link on this machine; the job has it under the operator's name.
+        let place = folders.lazy.compactMap { top -> String? in
+            guard let target = LocalPath(top).resolved, real.lies(in: target) else { return nil }
+            return LocalPath("\(top)/\(LocalPath(real).below(target))").normalized
+        }.first
+        (path, shared) = (place ?? real, place == nil ? [] : folders)
+    }
+
+    /// The options of `client run` that give the job this folder; the client must be in it.
+    var runOptions: [String] {
+        isShared ? shared.map { "--volume=\($0):\($0)" } + ["--workdir=\(path)"] : ["--here"]
+    }
+
+    /// A path of this machine as the job sees it; `nil` if the job does not have it.
+    func place(of file: String) -> String? {
+        guard !["/dev/null", "none"].contains(file) else { return file }
+        let whole = LocalPath(file, in: path)
+        let names = LocalPath(LocalPath(whole.path).names.joined(separator: "/")).namesInsideFolder
+        let plain = "/" + (names ?? []).joined(separator: "/")
+        guard !isShared else { return shared.contains(where: plain.lies) ? file : nil }
+        guard plain.lies(in: path) else { return nil }
+        return LocalPath("\(TaskFiles.directory)/\(LocalPath(plain).below(path))").normalized
+    }
+
+    /// The same for the value of an option; a file that would be lost is refused.
+    func place(of file: String, for option: String) throws -> String {
+        if let place = place(of: file) { return place }
+        throw ClientFailure(
+            "--\(option) \(file): the job cannot reach this file; use a path in "
+                + (isShared ? shared.joined(separator: " or ") : path))
+    }
+}

@@ -1,0 +1,208 @@
+import ControlAPI
+import Glibc
+import Model
+
+/// Translates the options of `sbatch` or `srun` into those of `client run`.
+struct JobPlan {
+    /// What the job runs.
+    enum Work {
+        /// A batch script with its arguments, and its path if it has one.
+        case script(JobScript, arguments: [String], path: String?)
+        /// A command, as one step.
+        case step([String])
+        /// A command that gets the terminal.
+        case terminal([String])
+    }
+
+    /// Where and by whom the job is submitted.
+    struct Origin {
+        let access: AccessView
+        let nodes: [NodeView]
+        let folder: JobFolder
+        /// The client's own folder, before `--chdir`.
+        let submitFolder: String
+        let host: String
+        let umask: mode_t
+        let variables: [String: String]
+    }
+
+    let name: String
+    let partition: String
+    let cpus: Int
+    private var options: [String] = []
+    private var variables: [String: String]
+    private var command: [String] = []
+
+    /// The most members of an array; `squeue` and `sacct` ask for each one that has started.
+    static let membersMax = 100_001
+
+    init(_ arguments: SlurmArguments, _ work: Work, name: String, from origin: Origin) throws {
+        var resources = try JobResources(arguments)
+        var placement = try JobPlacement(arguments, gpuType: resources.gpuType, among: origin.nodes)
+        for folder in origin.folder.shared {
+            try placement.require(SharedFolder.label(for: folder), for: "--shared-dir \(folder)")
+        }
+        try resources.fit(to: placement.nodes)
+        (self.name, partition, cpus) = (name, placement.partition, resources.cpus)
+        variables =
+            JobEnvironment(
+                export: arguments["export"], own: origin.variables, isShared: origin.folder.isShared
+            ).variables
+        options = resources.runOptions + origin.folder.runOptions
+        options += placement.labels.map { "--constraint=\($0)" }
+        options += ["--hostname=\(ContainerOptions.nodeHostname)", "--grace=30s"]
+        if origin.access.hostNetwork == true { options.append("--network=host") }
+        variables.merge(resources.variables) { $1 }
+        describe(resources, arguments, origin)
+        try readTimes(arguments)
+        try readQueueing(arguments)
+        try readArray(arguments)
+        try read(work, arguments, origin.folder)
+    }
+
+    /// The arguments of `client run`, with some more options.
+    func runLine(adding more: [String]) -> [String] {
+        options + more + variables.map { "--env=\($0.key)=\($0.value)" }.sorted() + command
+    }
+
+    private mutating func label(_ label: JobLabel, _ value: String?) {
+        if let value { options.append("--label=\(label.setting(value))") }
+    }
+
+    private mutating func describe(
+        _ resources: JobResources, _ arguments: SlurmArguments, _ origin: Origin
+    ) {
+        let plain = String(name.map { TaskFilter.isName("a\($0)") ? $0 : "_" })
+            .cut(toBytes: TaskFilter.nameSizeBytesMax)
+        if TaskFilter.isName(plain) { options.append("--name=\(plain)") }
+        let labels: [(JobLabel, String?)] = [
+            (.name, name), (.partition, partition), (.cpus, "\(cpus)"),
+            (.tasks, "\(resources.tasks)"), (.memory, resources.memory?.description),
+            (.gpus, resources.gpus > 0 ? "\(resources.gpus)" : nil),
+            (.account, arguments["account"]), (.comment, arguments["comment"]),
+            (.dependency, arguments["dependency"]), (.folder, origin.folder.path),
+        ]
+        for (key, value) in labels { label(key, value) }
+        let folder = origin.folder.isShared ? origin.submitFolder : TaskFiles.directory
+        let settings: [String: String?] = [
+            "CLUSTER_NAME": "magpie", "JOB_NAME": name, "JOB_PARTITION": partition,
+            "JOB_USER": origin.access.name, "JOB_ACCOUNT": arguments["account"],
+            "JOB_DEPENDENCY": arguments["dependency"], "JOB_NUM_NODES": "1", "NNODES": "1",
+            "NODEID": "0", "PROCID": "0", "LOCALID": "0", "GTIDS": "0", "SUBMIT_DIR": folder,
+            "SUBMIT_HOST": origin.host,
+        ]
+        for (key, value) in settings { variables["SLURM_\(key)"] = value }
+        variables["MAGPIE_SLURM_CPUS"] = "\(cpus)"
+        variables["MAGPIE_SLURM_UMASK"] = String(origin.umask, radix: 8)
+    }
+
+    private mutating func readTimes(_ arguments: SlurmArguments) throws {
+        if let begin = arguments["begin"] {
+            do {
+                let time = try Quantities.startTime(begin, now: .now, zone: .local)
+                options.append("--at=\(Quantities.text(time))")
+            } catch {
+                throw ClientFailure(slurmUsage: "Invalid --begin specification: \(error.cause)")
+            }
+        }
+        let warning = try arguments["signal"].map(Self.warning)
+        guard let minutes = try SlurmText.minutes(arguments["time"] ?? "0") else { return }
+        options.append("--timeout=\(minutes)m")
+        label(.minutes, "\(minutes)")
+        variables["MAGPIE_SLURM_LIMIT"] = "\(minutes * 60)"
+        guard let warning else { return }
+        // A program needs some time to set its handler up, also when its limit is short.
+        let delay = max(minutes * 60 - warning.seconds, 30)
+        variables["MAGPIE_SLURM_WARNING"] = "\(warning.request)@\(delay)"
+    }
+
+    /// Reads `[B:]SIGNAL[@SECONDS]`.
+    private static func warning(_ text: String) throws -> (request: Int32, seconds: Int) {
+        let scoped = text.fields(separatedBy: ":")
+        let parts = (scoped.last ?? "").fields(separatedBy: "@")
+        guard scoped.count == 1 || scoped.count == 2 && ["B", "R", "BR", "RB"].contains(scoped[0]),
+            (1...2).contains(parts.count), let signal = SignalName.number(parts[0]),
+            let seconds = UInt16(parts.count == 2 ? parts[1] : "60")
+        else {
+            throw ClientFailure(
+                slurmUsage: "Invalid --signal specification '\(text)'; use [B:]SIGNAL[@SECONDS]")
+        }
+        let isForScript = scoped.count == 2 && scoped[0].contains("B")
+        return (try JobSignal.request(signal, for: isForScript ? .script : .steps), Int(seconds))
+    }
+
+    private mutating func readQueueing(_ arguments: SlurmArguments) throws {
+        if arguments.last(of: "requeue", "no-requeue")?.name == "no-requeue" {
+            options.append("--restart=never")
+        }
+        guard let text = arguments["nice"] else { return }
+        guard let nice = Int32(text.isEmpty ? "100" : text) else {
+            throw ClientFailure(slurmUsage: "Invalid --nice value '\(text)'; use a whole number")
+        }
+        let range = TaskSpec.priorities
+        options += ["--priority", "\(-min(max(nice, -range.upperBound), -range.lowerBound))"]
+    }
+
+    private mutating func readArray(_ arguments: SlurmArguments) throws {
+        guard let text = arguments["array"] else { return }
+        let ranges: IndexRanges
+        do {
+            ranges = try IndexRanges(text)
+        } catch {
+            throw ClientFailure("Invalid job array specification: \(error.cause)")
+        }
+        let indices = ranges.indices
+        guard indices.count <= Self.membersMax else {
+            throw ClientFailure(
+                "Invalid job array specification: it has more than \(Self.membersMax) members; use "
+                    + "'client run --array' with --chunk")
+        }
+        options += ["--array=\(text)", "--max-failures=\(ArraySpec.failureLimits.upperBound)"]
+        label(.throttle, ranges.parallelMax?.description)
+        let steps = Set(zip(indices.dropFirst(), indices).map { $0.0 - $0.1 })
+        let numbers: [String: UInt32?] = [
+            "COUNT": UInt32(indices.count), "MIN": indices.first, "MAX": indices.last,
+            "STEP": steps.count == 1 ? steps.first : 1,
+        ]
+        for (key, value) in numbers { variables["SLURM_ARRAY_TASK_\(key)"] = value?.description }
+    }
+
+    private mutating func read(_ work: Work, _ arguments: SlurmArguments, _ folder: JobFolder)
+        throws
+    {
+        if let mode = arguments["open-mode"] {
+            guard !mode.isEmpty, ["append", "truncate"].contains(where: { $0.hasPrefix(mode) })
+            else {
+                throw ClientFailure(slurmUsage: "Invalid --open-mode; use append or truncate")
+            }
+            variables["SLURM_OPEN_MODE"] = String(mode.prefix(1))
+        }
+        var files: [String: String] = [:]
+        for name in ["output", "error", "input"] {
+            files[name] = try arguments[name].map { try folder.place(of: $0, for: name) }
+        }
+        variables["MAGPIE_SLURM_PROGRAM"] = SlurmJobProgram.text()
+        command = ["/bin/bash", "-pc", #"eval "$MAGPIE_SLURM_PROGRAM""#, "slurmstepd"]
+        switch work {
+        case .script(let script, let words, let path):
+            let usual = arguments.has("array") ? "slurm-%A_%a.out" : "slurm-%j.out"
+            files["output"] = files["output"] ?? usual
+            for (name, file) in files { variables["MAGPIE_SLURM_\(name.uppercased())"] = file }
+            variables["MAGPIE_SLURM_SCRIPT"] = script.escaped
+            variables["ENVIRONMENT"] = "BATCH"
+            label(.script, path)
+            label(.output, arguments["output"] ?? usual)
+            label(.error, arguments["error"])
+            command += words
+        case .step(let words):
+            variables["MAGPIE_SLURM_MODE"] = "step"
+            command += files.map { "--\($0.key)=\($0.value)" }.sorted()
+            command += arguments.has("label") ? ["--label"] : []
+            command += arguments["kill-on-bad-exit"].map { ["-K\($0)"] } ?? []
+            command += ["--"] + words
+        case .terminal(let words):
+            variables["MAGPIE_SLURM_MODE"] = "terminal"
+            command += words
+        }
+    }
+}

@@ -1,0 +1,156 @@
+import ControlAPI
+import Foundation
+import Secrets
+
+/// A batch script with Unix line ends, however it was saved, and its `#SBATCH` lines.
+struct JobScript {
+    private let lines: [[UInt8]]
+    /// Whether its line ends or its encoding differ from the file's.
+    let isConverted: Bool
+
+    /// The largest script as it is sent: it travels in a variable, and Linux allows 128 KiB for one.
+    static let sizeBytesMax = 120 << 10
+    /// The largest file, which may be UTF-32.
+    private static let fileSizeBytesMax = 4 * sizeBytesMax
+    private static let mark = "#SBATCH"
+
+    /// Reads a file or a pipe; `nil` stands for standard input.
+    init(path: String?) throws {
+        var handle: FileHandle? = .standardInput
+        if let path, path != "/dev/stdin" { handle = FileHandle(forReadingAtPath: path) }
+        guard let handle else { throw ClientFailure("Unable to open file \(path ?? "")") }
+        var bytes: [UInt8] = []
+        while bytes.count <= Self.fileSizeBytesMax,
+            let part = try? handle.read(upToCount: 64 << 10), !part.isEmpty
+        {
+            bytes += part
+        }
+        try self.init(bytes: bytes)
+    }
+
+    /// The script that runs the command of `--wrap`.
+    init(wrapping command: String) throws {
+        try self.init(bytes: Array("#!/bin/sh\n\(command)\n".utf8))
+    }
+
+    init(bytes: [UInt8]) throws {
+        guard bytes.count <= Self.fileSizeBytesMax else { throw Self.tooLarge }
+        let (newline, carriageReturn) = (UInt8(ascii: "\n"), UInt8(ascii: "\r"))
+        if bytes.contains(newline), !bytes.contains(0) {
+            // Bytes, since a script may hold Latin-1, or a carriage return inside a line.
+            let text = bytes.dropFirst(bytes.starts(with: "\u{FEFF}".utf8) ? 3 : 0)
+            lines = text.dropLast(text.last == newline ? 1 : 0)
+                .split(separator: newline, omittingEmptySubsequences: false)
+                .map { Array($0.reversed().drop { $0 == carriageReturn }.reversed()) }
+        } else if let file = try? TextFile(bytes: bytes) {
+            lines = file.lines.map { Array($0.text.utf8) }
+        } else {
+            throw ClientFailure("The batch script is not a text file; to run a program, use --wrap")
+        }
+        let joined = Array(lines.joined(separator: [newline]))
+        isConverted = joined != bytes && joined + [newline] != bytes
+        guard !joined.isEmpty else { throw ClientFailure("Batch script is empty!") }
+        guard joined.starts(with: "#!".utf8) else {
+            throw ClientFailure(
+                "This does not look like a batch script. The first line must start with #! followed "
+                    + "by the path to an interpreter. For instance: #!/bin/sh")
+        }
+        guard escaped.utf8.count <= Self.sizeBytesMax else { throw Self.tooLarge }
+    }
+
+    /// Its bytes as text for `printf %b`.
+    var escaped: String {
+        lines.map { line -> String in
+            let isText = String(validating: line, as: UTF8.self) != nil
+            let bytes = line.flatMap { byte -> [UInt8] in
+                if byte == UInt8(ascii: "\\") { return [byte, byte] }
+                return byte < 0x80 || isText ? [byte] : Array("\\x\(String(byte, radix: 16))".utf8)
+            }
+            return String(decoding: bytes, as: UTF8.self) + "\n"
+        }.joined()
+    }
+
+    /// The options in its `#SBATCH` lines; as in Slurm, they end at the first command.
+    func directives(_ options: [SlurmOption]) throws -> SlurmArguments {
+        var all = try SlurmArguments([], options)
+        for (position, line) in header.enumerated() where line.hasPrefix(Self.mark) {
+            do {
+                let words = try Self.words(in: line.dropFirst(Self.mark.count))
+                let arguments = try SlurmArguments(words, options)
+                if let word = arguments.operands.first {
+                    throw ClientFailure(
+                        slurmUsage: word == "hetjob"
+                            ? "hetjob is not supported; submit each part as a job"
+                            : "Invalid directive found in batch script: \(word)")
+                }
+                all = arguments.overriding(all)
+            } catch var failure as ClientFailure {
+                failure.cause = "line \(position + 1): \(failure.cause)"
+                throw failure
+            }
+        }
+        return all
+    }
+
+    /// What the user should know about how the script was read.
+    var warnings: [String] {
+        let count = header.count
+        let unread = texts.enumerated().first { position, line in
+            TextFile.trimmed(line).hasPrefix("\(Self.mark) -")
+                && (position >= count || !line.hasPrefix(Self.mark))
+        }
+        return [
+            isConverted ? "the job gets the script as UTF-8 with Unix line ends" : nil,
+            unread.map {
+                "line \($0.offset + 1) is ignored, as in Slurm: \(Self.mark) counts only at the "
+                    + "start of a line, and before the first command"
+            },
+        ].compactMap { $0 }
+    }
+
+    /// Advice for a `client run` of a job script, or of a shell with one.
+    static func hint(for command: [String]) -> String? {
+        let isShell = ["sh", "bash", "zsh"].contains(command.first.flatMap { LocalPath($0).name })
+        guard let path = command.dropFirst(isShell ? 1 : 0).first,
+            let start = LocalPath(path).content(sizeBytesMax: 16 << 10),
+            let script = try? JobScript(bytes: start),
+            script.header.contains(where: { $0.hasPrefix(mark) })
+        else { return nil }
+        return "run ignores the \(mark) lines in \(path); to apply them, use: client slurm sbatch "
+            + RunLine.quoted(path)
+    }
+
+    private var texts: [String] { lines.map { String(decoding: $0, as: UTF8.self) } }
+
+    /// The blank lines and comments before the first command.
+    private var header: [String] {
+        Array(texts.prefix { [nil, "#"].contains($0.first { !$0.isWhitespace }) })
+    }
+
+    private static var tooLarge: ClientFailure {
+        ClientFailure(
+            "The batch script is larger than \(sizeBytesMax >> 10) KiB; move its data or commands "
+                + "into a file that it reads")
+    }
+
+    /// Splits at blanks, with a shell's quotes and backslashes, up to a comment.
+    private static func words(in text: Substring) throws -> [String] {
+        var words: [String] = []
+        var (word, quote, rest): (String?, Character?, Substring) = (nil, nil, text)
+        while let character = rest.popFirst(), character != "#" || quote != nil {
+            if character == quote {
+                quote = nil
+            } else if quote == nil, character == "\"" || character == "'" {
+                (word, quote) = (word ?? "", character)
+            } else if quote == nil, character.isWhitespace {
+                if let word { words.append(word) }
+                word = nil
+            } else {
+                let isEscape = character == "\\" && quote != "'"
+                word = (word ?? "") + String(isEscape ? rest.popFirst() ?? character : character)
+            }
+        }
+        guard quote == nil else { throw ClientFailure(slurmUsage: "a quote is not closed") }
+        return words + (word.map { [$0] } ?? [])
+    }
+}

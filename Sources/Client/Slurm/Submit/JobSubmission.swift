@@ -1,0 +1,66 @@
+import ArgumentParser
+import ControlAPI
+import Foundation
+import Glibc
+import Model
+
+/// A job that is ready to be submitted: a `client run` with the task's ID chosen.
+struct JobSubmission {
+    let connection: Connection
+    let plan: JobPlan
+    let folder: JobFolder
+    private(set) var run: RunCommand
+
+    /// Asks the cluster what the job's options depend on, and enters the job's folder.
+    init(
+        _ arguments: SlurmArguments, _ work: JobPlan.Work, name: String, for tool: SlurmTool,
+        runOptions: [String]
+    ) async throws {
+        let dependencies = try JobDependencies(arguments["dependency"] ?? "")
+        connection = try Connection(nil)
+        let origin = try await Self.origin(arguments, tool, connection)
+        folder = origin.folder
+        plan = try JobPlan(arguments, work, name: arguments["job-name"] ?? name, from: origin)
+        arguments.warn(as: tool)
+        if let wanted = arguments["partition"], wanted != plan.partition {
+            Output.error("\(tool): warning: of \(wanted), only \(plan.partition) is used")
+        }
+        guard chdir(folder.path) == 0 else {
+            throw ClientFailure("cannot enter \(folder.path): \(String(cString: strerror(errno)))")
+        }
+        let parents = try await dependencies.runOptions(
+            name: plan.name, submitter: origin.access.name, sendsFolder: !folder.isShared,
+            connection
+        )
+        run = try RunCommand.parse(plan.runLine(adding: runOptions + parents))
+        run.chosenID = try await JobID.newTask(connection)
+        guard !folder.isShared else { return }
+        // The client cannot tell what a script starts, so it sends an environment that it may need.
+        let choice = try SoftwareChoice(
+            run.files, for: run.spec(), in: folder.path, variables: origin.variables)
+        run.files.withEnv = choice.omitted != nil
+    }
+
+    private static func origin(
+        _ arguments: SlurmArguments, _ tool: SlurmTool, _ connection: Connection
+    ) async throws -> JobPlan.Origin {
+        let access = try await connection.access()
+        guard let folders = access.sharedDirs else {
+            throw ClientFailure(connection.upgradeAdvice(for: "run Slurm jobs"))
+        }
+        // Another machine's /home is not this one's, whatever it is called.
+        let shared = connection.name.hasPrefix("unix:") ? folders : []
+        let (variables, others) = JobEnvironment.ofProcess()
+        for name in others {
+            Output.error("\(tool): warning: \(name) is not UTF-8, so not exported")
+        }
+        let mask = umask(0)
+        umask(mask)
+        return JobPlan.Origin(
+            access: access, nodes: try await connection.computeNodes(),
+            folder: try JobFolder(arguments["chdir"], shared: shared),
+            submitFolder: try JobFolder(nil, shared: shared).path,
+            host: LocalPath("/proc/sys/kernel/hostname").lines.first ?? "localhost", umask: mask,
+            variables: variables)
+    }
+}

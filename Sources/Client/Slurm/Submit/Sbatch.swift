@@ -1,0 +1,85 @@
+import ArgumentParser
+import ControlAPI
+import Foundation
+import Glibc
+
+/// `sbatch`: submits a batch script.
+struct Sbatch: SlurmProgram {
+    static let takesCommand = true
+    static let options =
+        JobOptions.all + SlurmOption.list("array,a= parsable test-only wait,W wrap=")
+
+    /// The variables that stand for options; they outrank the script's lines.
+    private static let variables = [
+        "ACCOUNT": "account", "ARRAY_INX": "array", "CONSTRAINT": "constraint", "ERROR": "error",
+        "EXPORT": "export", "GPUS": "gpus", "GRES": "gres", "JOB_NAME": "job-name",
+        "MEM_PER_CPU": "mem-per-cpu", "MEM_PER_NODE": "mem", "OPEN_MODE": "open-mode",
+        "OUTPUT": "output", "PARTITION": "partition", "QOS": "qos", "SIGNAL": "signal",
+        "TIMELIMIT": "time",
+    ]
+
+    private let arguments: SlurmArguments
+    private let script: JobScript
+    private let name: String
+
+    init(_ given: SlurmArguments) throws {
+        let path = given.operands.first
+        if let command = given["wrap"] {
+            guard path == nil else {
+                throw ClientFailure("Script arguments not permitted with --wrap option")
+            }
+            (script, name) = (try JobScript(wrapping: command), "wrap")
+        } else {
+            script = try JobScript(path: path)
+            name = path.flatMap { LocalPath($0).names.last } ?? "sbatch"
+        }
+        let own = ProcessInfo.processInfo.environment
+        let set = Self.variables.compactMap { key, option in
+            own["SBATCH_\(key)"].map { "--\(option)=\($0)" }
+        }
+        arguments = try given.overriding(SlurmArguments(set.sorted(), Self.options))
+            .overriding(script.directives(Self.options))
+    }
+
+    func run() async throws {
+        for warning in script.warnings { Output.error("sbatch: warning: \(warning)") }
+        let work = JobPlan.Work.script(
+            script, arguments: Array(arguments.operands.dropFirst()),
+            path: arguments.operands.first.flatMap { LocalPath($0).resolved })
+        let job = try await JobSubmission(
+            arguments, work, name: name, for: .sbatch, runOptions: ["--detach"])
+        let spec = try job.run.spec()
+        guard !arguments.has("test-only") else {
+            return Output.error(
+                "sbatch: Job can start using \(job.plan.cpus) processors in partition "
+                    + job.plan.partition)
+        }
+        var submission = try await job.run.prepare(spec, job.connection).submission
+        let reply = try await submission.submit()
+        if let notice = reply.notice { Output.error("sbatch: warning: \(notice)") }
+        let id = reply.task.id
+        let number = JobID.number(of: id)
+        if arguments.has("parsable") {
+            Output.line("\(number)")
+        } else if !arguments.has("quiet") {
+            Output.line("Submitted batch job \(number)")
+        }
+        guard !arguments.has("wait") else { return try await wait(for: reply.task, of: job) }
+        guard !job.folder.isShared else { return }
+        Output.error(
+            "sbatch: \(job.folder.path) is not in a shared folder, so the job has a copy; to get "
+                + "its output and files, run there: \(FileReturn.command(for: id))")
+    }
+
+    /// Exits with the highest exit code of the job's members, and with 1 for any other failure.
+    private func wait(for task: TaskView, of job: JobSubmission) async throws {
+        var waiter = TaskWaiter(of: [task], job.connection)
+        let ended = try await waiter.end(of: task.id)
+        if !job.folder.isShared, ended.outputs?.files != nil || ended.array != nil {
+            try await CopyCommand.parse(["\(ended.id):", "."]).run()
+        }
+        guard ended.state != "complete" else { return }
+        let failed = try await JobList(job.connection).jobs(of: ended, in: [.failed])
+        throw ExitCode(max(1, failed.map(\.exit.code).max() ?? 1))
+    }
+}

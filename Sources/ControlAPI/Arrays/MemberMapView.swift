@@ -1,0 +1,32 @@
+/// The reply to `GET /v1/tasks/{id}/members`: an array's members, counted by state in equal cells.
+package struct MemberMapView: Codable, Hashable, Sendable {
+    /// How many members the array has.
+    package let members: Int
+    /// The first position that the cells cover, from 0.
+    package let from: Int
+    /// The position after the last one.
+    package let to: Int
+    /// How many members a cell has; the last one may have fewer.
+    package let cellSize: Int
+    /// The lowest index in each cell.
+    package let first: [UInt32]
+    /// The highest index in each cell.
+    package let last: [UInt32]
+    /// For each state that occurs, how many members of each cell are in it.
+    package let counts: [String: [Int]]
+
+    enum CodingKeys: String, CodingKey {
+        case members, from, to, first, last, counts
+        case cellSize = "cell_size"
+    }
+
+    /// Makes a view.
+    package init(
+        members: Int, positions: Range<Int>, cellSize: Int, first: [UInt32], last: [UInt32],
+        counts: [String: [Int]]
+    ) {
+        (self.members, self.cellSize) = (members, cellSize)
+        (from, to) = (positions.lowerBound, positions.upperBound)
+        (self.first, self.last, self.counts) = (first, last, counts)
+    }
+}

@@ -1,0 +1,323 @@
+#!/bin/bash -p
+# The main process of a Slurm job's container, and Slurm's commands inside it.
+#
+# The client sends this text, without comments and indentation, in MAGPIE_SLURM_PROGRAM. The other MAGPIE_SLURM_*
+# variables describe the job. Own variables begin with "_": assigning to one that the user has exported would change it
+# for the user's programs.
+#
+# shellcheck disable=SC2064,SC2317 # Traps are built from the loop's variables, and call functions.
+
+# The API sends a signal to this process alone. Real-time signal 34 + 10 * AUDIENCE + POSITION asks it to pass one on,
+# and 64 cancels the job. `JobSignal` in the client has the same lists.
+_signals=(HUP INT QUIT USR1 USR2 ALRM TERM CONT STOP URG)
+_audiences=(signal_steps signal_script signal_all)
+_passed=(HUP INT QUIT USR1 USR2 ALRM TERM)
+
+fail() {
+    echo "${0##*/}: error: $1" >&2
+    exit 1
+}
+
+# expand PATTERN STEP TASK: prints the file that an output pattern names.
+expand() {
+    local _rest=$1 _path='' _value _width _letter
+    [[ $_rest != *\\* ]] || _path=${_rest//\\/} _rest=''
+    while [[ $_rest =~ ^([^%]*)%([0-9]*)(.)(.*)$ ]]; do
+        _path+=${BASH_REMATCH[1]} _width=${BASH_REMATCH[2]} _letter=${BASH_REMATCH[3]} _rest=${BASH_REMATCH[4]}
+        case $_letter in
+            %) _value=% ;;
+            A) _value=${SLURM_ARRAY_JOB_ID:-$SLURM_JOB_ID} ;;
+            a) _value=${SLURM_ARRAY_TASK_ID:-4294967294} ;;
+            j) _value=$SLURM_JOB_ID ;;
+            J) _value=$SLURM_JOB_ID${2:+.$2} ;;
+            N) _value=$MAGPIE_NODE_NAME ;;
+            n) _value=0 ;;
+            s) _value=${2:-batch} ;;
+            t) _value=$3 ;;
+            u) _value=$SLURM_JOB_USER ;;
+            x) _value=$SLURM_JOB_NAME ;;
+            *) _value=%$_width$_letter ;;
+        esac
+        [[ $_letter != [AajJnst] || $_value == *[!0-9]* ]] || printf -v _value "%0${_width}d" "$_value"
+        _path+=$_value
+    done
+    _path+=$_rest
+    [[ $_path != none ]] || _path=/dev/null
+    printf %s "$_path"
+}
+
+# prepare FILE: makes an output file, which all its writers then append to.
+prepare() {
+    [[ $1 != ?*/* ]] || mkdir -p -- "${1%/*}"
+    if [[ $SLURM_OPEN_MODE == a ]]; then : >>"$1"; else : >"$1"; fi || fail "cannot write the output file $1"
+}
+
+# redirect STEP TASK: connects this shell to the files that _output, _error and _input name.
+redirect() {
+    [[ ! $_output ]] || exec >>"$(expand "$_output" "$@")" 2>&1 || exit
+    [[ ! $_error ]] || exec 2>>"$(expand "$_error" "$@")" || exit
+    [[ ! $_input ]] || exec <"$(expand "$_input" "$@")" || exit
+}
+
+# step_processes [STEP]: prints the IDs of the processes that srun has started, and of their children.
+step_processes() {
+    grep -lsz "^MAGPIE_SLURM_STEP=${1:+$1$}" /proc/[0-9]*/environ | cut -d / -f 3
+}
+
+signal_steps() {
+    # shellcheck disable=SC2046 # One word for each process.
+    kill -s "$1" $(step_processes "$2") 2>/dev/null
+}
+
+signal_script() { kill -s "$1" "$_script"; }
+
+# srun is left out, since it would pass the signal on to tasks that have it already.
+signal_all() {
+    local _folder _name
+    for _folder in /proc/[0-9]*; do
+        read -r _name <"$_folder/comm" || continue
+        [[ $_name == srun || $_folder == /proc/1 || $_folder == "/proc/$$" ]] || kill -s "$1" "${_folder#/proc/}"
+    done
+}
+
+# await PID: returns the exit code of a child, however many signals arrive meanwhile.
+await() {
+    local _code
+    while _interrupted=''; do
+        wait "$1" 2>/dev/null
+        _code=$?
+        [[ $_interrupted ]] || return $_code
+    done
+}
+
+stop() {
+    local _cause=''
+    ((!_limit || SECONDS + 5 < _limit)) || _cause=' DUE TO TIME LIMIT'
+    printf 'slurmstepd: error: *** JOB %s ON %s CANCELLED AT %(%FT%T)T%s ***\n' \
+        "$SLURM_JOB_ID" "$MAGPIE_NODE_NAME" -1 "$_cause" >&8
+    _stopped=1
+    signal_all CONT
+    signal_all TERM
+}
+
+# The node does not know of this cancel, so nobody else ends a job that ignores SIGTERM.
+cancel() {
+    _canceled=1
+    stop
+    (sleep 30 && signal_all KILL) &
+}
+
+# Sets the variables that depend on the node, or on the task's ID. `JobID` in the client derives the same numbers.
+describe_job() {
+    local _id=${MAGPIE_ARRAY_ID:-$MAGPIE_TASK_ID}
+    export SLURM_JOB_ID=$((16#${_id: -7}))
+    if [[ $MAGPIE_ARRAY_ID ]]; then
+        export SLURM_ARRAY_JOB_ID=$SLURM_JOB_ID SLURM_ARRAY_TASK_ID=$MAGPIE_ARRAY_INDEX
+        ((MAGPIE_ARRAY_INDEX == SLURM_ARRAY_TASK_MAX)) ||
+            SLURM_JOB_ID=$(((SLURM_JOB_ID * 100003 + MAGPIE_ARRAY_INDEX) % 1000000000 + 1000000000))
+    fi
+    export SLURM_JOBID=$SLURM_JOB_ID SLURM_JOB_UID=$UID SLURM_JOB_GID=${GROUPS[0]}
+    export {SLURM_JOB_NODELIST,SLURM_NODELIST,SLURMD_NODENAME,HOSTNAME}="$MAGPIE_NODE_NAME"
+    [[ -d $TMPDIR ]] || export TMPDIR=/tmp
+}
+
+# Puts Slurm's commands first on PATH, and the batch script beside them.
+install_commands() {
+    local _name
+    MAGPIE_SLURM_DIR=$(mktemp -d /var/tmp/slurm.XXXXXX 2>/dev/null || mktemp -d) || exit
+    export MAGPIE_SLURM_DIR PATH=$MAGPIE_SLURM_DIR/bin:$PATH
+    mkdir "$MAGPIE_SLURM_DIR"/{bin,steps} || exit
+    for _name in srun scontrol sbatch squeue sacct scancel sinfo; do
+        printf '#!%s -p\n%s\n' "$BASH" "$MAGPIE_SLURM_PROGRAM" >"$MAGPIE_SLURM_DIR/bin/$_name"
+    done
+    printf %b "$MAGPIE_SLURM_SCRIPT" >"$MAGPIE_SLURM_DIR/slurm_script"
+    chmod u+x "$MAGPIE_SLURM_DIR"/{bin/*,slurm_script}
+}
+
+run_job() {
+    local _output=$MAGPIE_SLURM_OUTPUT _error=$MAGPIE_SLURM_ERROR _input=$MAGPIE_SLURM_INPUT
+    local _limit=${MAGPIE_SLURM_LIMIT:-0} _warning=$MAGPIE_SLURM_WARNING _mode=$MAGPIE_SLURM_MODE _name _number _code
+    local _stopped='' _canceled=''
+    describe_job
+    install_commands
+    umask "$MAGPIE_SLURM_UMASK"
+    unset MAGPIE_SLURM_{PROGRAM,SCRIPT,OUTPUT,ERROR,INPUT,LIMIT,WARNING,MODE,UMASK}
+    case $_mode in
+        terminal) MAGPIE_SLURM_STEP=interactive exec -- "$@" ;;
+        step) set -- srun "$@" ;;
+        *) set -- "$MAGPIE_SLURM_DIR/slurm_script" "$@" ;;
+    esac
+    for _name in "$_output" "$_error"; do [[ ! $_name ]] || prepare "$(expand "$_name" '' 0)"; done
+    redirect '' 0
+    (trap - INT QUIT && exec "$@") <&0 &
+    _script=$!
+    # The shell's own remarks on its children are not the job's output.
+    exec 8>&2 2>/dev/null
+    for _name in "${_passed[@]}"; do trap "_interrupted=1; signal_all $_name" "$_name"; done
+    for _number in {0..29}; do
+        trap "_interrupted=1; ${_audiences[_number / 10]} ${_signals[_number % 10]}" $((34 + _number))
+    done
+    trap '_interrupted=1; stop' TERM
+    trap '_interrupted=1; cancel' RTMAX
+    [[ ! $_warning ]] || (trap '' "${_passed[@]}" && sleep "${_warning#*@}" && kill "-${_warning%@*}" $$) &
+    await "$_script"
+    _code=$?
+    # The container ends with this process, and steps may still be saving their work.
+    while [[ $_stopped && $(step_processes) ]]; do sleep 0.2; done
+    rm -rf "$MAGPIE_SLURM_DIR"
+    [[ ! $_canceled ]] || exit $((128 + 64))
+    exit $_code
+}
+
+# reserve CPUS: waits until the job's other steps leave so many CPUs, and sets _step.
+reserve() {
+    local _file _used _count _told=''
+    while true; do
+        {
+            flock 9
+            _used=0
+            for _file in "$MAGPIE_SLURM_DIR"/steps/*; do
+                if [[ -e /proc/${_file##*/} ]]; then read -r _count <"$_file" && ((_used += _count)); else rm -f "$_file"; fi
+            done
+            if ((_used + $1 <= _available)); then
+                echo "$1" >"$MAGPIE_SLURM_DIR/steps/$$"
+                _step=$(wc -l </dev/fd/9)
+                echo >&9
+                return
+            fi
+        } 9>>"$MAGPIE_SLURM_DIR/count"
+        [[ $_told ]] || echo "srun: Job $SLURM_JOB_ID step creation temporarily disabled, retrying (Requested nodes are busy)" >&2
+        _told=1
+        sleep 0.5
+    done
+}
+
+read_step_options() {
+    local _words _ignored='' _settings
+    _words=$(getopt -n srun -o +n:c:N:o:e:i:D:lK::uQvEJ:m:G:t:w:p:A: \
+        -l ntasks:,ntasks-per-node:,cpus-per-task:,nodes:,output:,error:,input:,chdir:,label,open-mode:,export: \
+        -l overlap,kill-on-bad-exit::,mpi:,nodelist:,time:,unbuffered,quiet,verbose,exclusive::,exact,pty,preserve-env \
+        -l job-name:,cpu-bind:,cpu_bind:,mem-bind:,gpu-bind:,hint:,distribution:,threads-per-core:,partition:,account: \
+        -l mem:,mem-per-cpu:,gres:,gpus:,gpus-per-node:,gpus-per-task: -- "$@") || exit 255
+    eval "set -- $_words"
+    while [[ $1 != -- ]]; do
+        case $1 in
+            -l | --label) _label=1 && shift && continue ;;
+            --overlap) _overlap=1 && shift && continue ;;
+            -[uQvE] | --unbuffered | --quiet | --verbose | --exact | --pty | --preserve-env) shift && continue ;;
+            -n | --ntasks | --ntasks-per-node) _tasks=$2 ;;
+            -c | --cpus-per-task) _cpus=$2 ;;
+            -N | --nodes) [[ ${2%%-*} == 1 ]] || fail "--nodes $2 is not supported: a job has one node" ;;
+            -w | --nodelist) [[ $2 == "$MAGPIE_NODE_NAME" ]] || fail "--nodelist $2: this job has only $MAGPIE_NODE_NAME" ;;
+            -t | --time) fail "--time is not supported for a step; use timeout(1)" ;;
+            --mpi) [[ $2 == none ]] || fail "--mpi=$2 is not supported; start the program with mpirun" ;;
+            -o | --output) _output=$2 ;;
+            -e | --error) _error=$2 ;;
+            -i | --input) _input=$2 ;;
+            -D | --chdir) cd -- "$2" || exit ;;
+            -K | --kill-on-bad-exit) _kills=${2:-1} ;;
+            --open-mode) export SLURM_OPEN_MODE=${2::1} ;;
+            --gpus-per-task) _gpus=${2##*:} ;;
+            --export)
+                [[ ${2^^} == ALL || ${2^^} == ALL,* ]] || fail "--export=$2 is not supported for a step; use ALL, or env -i"
+                IFS=, read -ra _settings <<<"${2:4}"
+                ((!${#_settings[@]})) || export "${_settings[@]}"
+                ;;
+            --exclusive | -J | --job-name) ;;
+            *) _ignored+=" $1" ;;
+        esac
+        shift 2
+    done
+    [[ ! $_ignored ]] || echo "srun: warning: ignored, since steps share all that their job has:$_ignored" >&2
+    _command=("${@:2}")
+}
+
+# Becomes one task of a step.
+start_task() {
+    trap - INT QUIT
+    export SLURM_{PROCID,LOCALID}="$1" SLURM_TASK_PID=$BASHPID MAGPIE_SLURM_STEP=$_step
+    if ((_gpus && _tasks > 1)); then
+        CUDA_VISIBLE_DEVICES=$(seq -s , $(($1 * _gpus)) $(($1 * _gpus + _gpus - 1)))
+        export CUDA_VISIBLE_DEVICES
+    fi
+    type -P -- "${_command[0]}" >/dev/null && exec -- "${_command[@]}"
+    [[ ! -e ${_command[0]} ]] || { echo "slurmstepd: error: execve(): ${_command[0]}: Permission denied" >&2 && exit 13; }
+    echo "slurmstepd: error: execve(): ${_command[0]}: No such file or directory" >&2
+    exit 2
+}
+
+label() {
+    trap '' "${_passed[@]}"
+    exec sed -u "s/^/$(printf '%*d' "${#_last}" "$1"): /"
+}
+
+# run_task TASK: runs one task with its files and labels, and reports its failure.
+run_task() {
+    local _code
+    (
+        # Each task reads a file from its start; a pipe can go to only one.
+        if (($1)); then if [[ -f /dev/stdin ]]; then exec </dev/stdin; else exec </dev/null; fi; fi
+        redirect "$_step" "$1"
+        [[ $_label ]] || start_task "$1"
+        set -o pipefail
+        { start_task "$1" 2>&1 >&3 3>&- | label "$1" >&2; } 3>&1 | label "$1"
+    ) 2>&7 7>&-
+    _code=$?
+    ((_code)) || return 0
+    echo "srun: error: $MAGPIE_NODE_NAME: task $1: Exited with exit code $_code" >&7
+    ((!_kills)) || signal_steps KILL "$_step"
+    return $_code
+} 7>&2 2>/dev/null
+
+run_step() {
+    local _tasks=${SLURM_NTASKS:-1} _cpus='' _gpus=${SLURM_GPUS_PER_TASK##*:} _available=$MAGPIE_SLURM_CPUS
+    local _output='' _error='' _input='' _label='' _overlap=$MAGPIE_SLURM_STEP _kills=0 _command _step _last
+    local _task _name _children=() _code _worst=0
+    read_step_options "$@"
+    ((${#_command[@]})) || fail "No command given to execute."
+    [[ $_tasks:${_cpus:-1}:${_gpus:-0} =~ ^[1-9][0-9]{0,5}:[1-9][0-9]{0,5}:[0-9]{1,4}$ ]] ||
+        fail "Invalid number of tasks, CPUs or GPUs"
+    [[ $_cpus ]] || _cpus=$((_tasks * ${SLURM_CPUS_PER_TASK:-1} > _available ? 1 : ${SLURM_CPUS_PER_TASK:-1}))
+    ((_tasks * _cpus <= _available)) ||
+        fail "Unable to create step for job $SLURM_JOB_ID: More processors requested than permitted"
+    if [[ $_overlap ]]; then reserve 0; else reserve $((_tasks * _cpus)); fi
+    _last=$((_tasks - 1))
+    export SLURM_{STEP_ID,STEPID}="$_step" SLURM_{NTASKS,NPROCS,STEP_NUM_TASKS,STEP_TASKS_PER_NODE}="$_tasks"
+    export SLURM_STEP_NUM_NODES=1 SLURM_STEP_NODELIST=$MAGPIE_NODE_NAME
+    for ((_task = 0; _task < _tasks; _task++)); do
+        for _name in "$_output" "$_error"; do [[ ! $_name ]] || prepare "$(expand "$_name" "$_step" $_task)"; done
+    done
+    for ((_task = 0; _task < _tasks; _task++)); do
+        (trap - INT QUIT && run_task $_task) <&0 &
+        _children+=($!)
+    done
+    for _name in "${_passed[@]}"; do trap "_interrupted=1; signal_steps $_name $_step" "$_name"; done
+    for _task in "${_children[@]}"; do
+        await "$_task"
+        _code=$?
+        ((_code <= _worst)) || _worst=$_code
+    done
+    exit $_worst
+}
+
+run_control() {
+    local _subject="$1 $2"
+    case $_subject in
+        'show hostname' | 'show hostnames')
+            [[ $3 != *[* ]] || fail "ranges of host names are not supported inside a job"
+            tr , '\n' <<<"${3:-$MAGPIE_NODE_NAME}"
+            ;;
+        'show config') printf '%-23s = %s\n' ClusterName magpie MaxArraySize 100001 MinJobAge '300 sec' ;;
+        *) fail "$_subject is not supported inside a job, which cannot reach the cluster" ;;
+    esac
+}
+
+if [[ $MAGPIE_SLURM_PROGRAM ]]; then
+    run_job "$@"
+elif [[ ${0##*/} == srun ]]; then
+    run_step "$@"
+elif [[ ${0##*/} == scontrol ]]; then
+    run_control "$@"
+else
+    fail "not supported inside a job, which cannot reach the cluster; to chain jobs, use sbatch --dependency"
+fi

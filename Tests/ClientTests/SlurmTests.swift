@@ -1,0 +1,187 @@
+import ArgumentParser
+import ControlAPI
+import Foundation
+import Model
+import Testing
+
+@testable import Client
+
+/// Slurm's options, scripts and formats; the expected texts are those of Slurm 22.05.
+@Suite struct SlurmTests {
+    private static let nodes = [
+        node("n1", cpus: 4, labels: ["partition=short", "feature=avx"]),
+        node("n2", cpus: 8, labels: ["partition=short", "rack=2", "gpu=a100"], gpus: 4),
+        node("n3", cpus: 16, labels: ["partition=long"]),
+    ]
+
+    private static func node(_ name: String, cpus: Double, labels: [String], gpus: UInt32 = 0)
+        -> NodeView
+    {
+        var node = NodeView(
+            id: name, name: name, address: "", state: "alive", eligible: true, voter: true,
+            leader: false, running: 0, cpus: cpus, memory: UInt64(cpus) << 30, load: 0,
+            incarnation: 0, version: "", labels: labels + ["shared-dir=/usr"])
+        node.resources = ["gpu": ResourceView(used: 0, total: gpus)]
+        return node
+    }
+
+    private func arguments(_ line: String) throws -> SlurmArguments {
+        try SlurmArguments(line.split(separator: " ").map(String.init), Sbatch.options)
+    }
+
+    /// The task that `sbatch` submits from /usr/lib.
+    private func spec(_ line: String, shared: [String] = ["/usr"]) throws -> SpecView {
+        let origin = JobPlan.Origin(
+            access: AccessView(role: .user, name: "alice"), nodes: Self.nodes,
+            folder: try JobFolder("/usr/lib", shared: shared), submitFolder: "/usr/lib", host: "h",
+            umask: 0o22,
+            variables: ["HOME": "/home/a", "A": "1", "MAGPIE_TOKEN": "t", "SLURM_NTASKS": "9"])
+        let work = JobPlan.Work.script(try JobScript(wrapping: "true"), arguments: [], path: nil)
+        let plan = try JobPlan(arguments(line), work, name: "my job", from: origin)
+        return try RunCommand.parse(plan.runLine(adding: [])).spec()
+    }
+
+    private func failure(_ body: () throws -> Void) -> String {
+        do { try body() } catch { return (error as? ClientFailure)?.message ?? "\(error)" }
+        return "no failure"
+    }
+
+    @Test func `a job in a shared folder mounts it, and names no user`() throws {
+        let spec = try spec("-t 1-2:3:4 -n2 -c 3 --mem-per-cpu=1GB -p short --nice=5 --no-requeue")
+        #expect(spec.volumes == ["/usr:/usr"] && spec.workdir == "/usr/lib" && spec.files == nil)
+        #expect(spec.container.user == nil && spec.container.network == nil)
+        #expect(spec.constraints == ["partition=short", "shared-dir=/usr"])
+        #expect(spec.cpus == 6 && spec.memory == 6 << 30 && spec.timeoutSeconds == 93_840)
+        #expect(spec.priority == -5 && spec.restart == "never" && spec.name == "my_job")
+        let variables = Set(spec.environment ?? [])
+        #expect(variables.isSuperset(of: ["A=1", "HOME=/home/a", "SLURM_NTASKS=2"]))
+        #expect(!variables.contains("MAGPIE_TOKEN=t"))
+        #expect(!spec.command.joined().contains("true"), "command lines are public")
+    }
+
+    @Test func `elsewhere the folder is sent, and paths in it follow`() throws {
+        let spec = try spec("-o /usr/lib/logs/%j.out", shared: [])
+        #expect(spec.files != nil && spec.volumes == nil)
+        let variables = Set(spec.environment ?? [])
+        #expect(variables.contains("MAGPIE_SLURM_OUTPUT=/work/logs/%j.out"))
+        #expect(variables.contains("A=1") && !variables.contains("HOME=/home/a"))
+        #expect(failure { _ = try self.spec("-o ../x", shared: []) }.hasPrefix("--output ../x:"))
+    }
+
+    @Test func `GPUs, whole nodes, arrays and warnings become the task's options`() throws {
+        let gpus = try spec("--gres=gpu:a100:2 --cpus-per-gpu 3 --mem-per-gpu 1G")
+        #expect(gpus.gpus == 2 && gpus.cpus == 6 && gpus.memory == 2 << 30)
+        #expect(gpus.constraints?.contains("gpu=a100") == true)
+        let whole = try spec("-p short --exclusive --mem=0")
+        #expect(whole.cpus == 8 && whole.memory == 8 << 30)
+        #expect(try spec("-w n2").constraints?.first == "rack=2")
+        #expect(try spec("-x n3").constraints?.first == "partition=short")
+        let array = try spec("-a 1-9:2%3 -t 10 --signal=B:USR1@90 --export=NONE,B=2")
+        #expect(try array.array?.array().parallelMax == 3)
+        let variables = Set(array.environment ?? [])
+        let expected = [
+            "SLURM_ARRAY_TASK_COUNT=5", "SLURM_ARRAY_TASK_STEP=2", "MAGPIE_SLURM_WARNING=47@510",
+            "B=2",
+        ]
+        #expect(variables.isSuperset(of: expected) && !variables.contains("A=1"))
+    }
+
+    @Test(arguments: [
+        ("--nodes=2", "--nodes 2"), ("-N 2-4", "--nodes 2-4"), ("--uid 0", "--uid"),
+        ("-H", "--hold"), ("--bogus", "--bogus"), ("--me 1", "ambiguous"), ("-t", "--time"),
+        ("-t 1.5", "--time"), ("--mem 1.5G", "--mem"), ("--mem 99T", "not available"),
+        ("-c 0", "--cpus-per-task"), ("-p none", "invalid partition"), ("-C a|b", "--constraint"),
+        ("-n4 --ntasks-per-node=2", "one node"), ("-w n[1-2]", "--nodelist"),
+        ("-x n2", "--exclude"),
+        ("--gres gpu:h100:1", "gpu=h100"), ("-a 0-100001", "100001 members"),
+        ("--signal=SEGV", "--signal"), ("-o /etc/x", "--output"), ("--begin x", "--begin"),
+    ])
+    func `what cannot be honoured is refused by name`(line: String, words: String) {
+        #expect(failure { _ = try spec(line) }.contains(words))
+    }
+
+    @Test(arguments: ["after:1", "aftercorr:1", "afterok:1?afterok:2", "afterok:1_2"])
+    func `a dependency that would mean something else is refused`(text: String) {
+        #expect(failure { _ = try JobDependencies(text) }.hasPrefix("--dependency"))
+    }
+
+    @Test func `harmless options get one warning`() throws {
+        let warning = try arguments("--mail-type=END --mail-type ALL -A lab -J x").warning
+        #expect(warning?.hasSuffix(": --account, --mail-type") == true)
+        #expect(try arguments("-J x").warning == nil)
+    }
+
+    @Test func `a script reads the same however it was saved`() throws {
+        let text =
+            "#!/bin/sh\n\n# é\n#SBATCH -J 'a b' # name\n#SBATCH --time 5\necho \\n\n#SBATCH -c 2\n"
+        let windows = text.replacingOccurrences(of: "\n", with: "\r\n")
+        let wide = windows.utf16.flatMap { unit -> [UInt8] in [UInt8(unit & 255), UInt8(unit >> 8)]
+        }
+        let forms: [[UInt8]] = [
+            Array(text.utf8), Array(text.utf8.dropLast()), Array(("\u{FEFF}" + windows).utf8),
+            Array(text.replacingOccurrences(of: "\n", with: "\r").utf8),
+            [0xFF, 0xFE] + wide,
+        ]
+        for (position, bytes) in forms.enumerated() {
+            let script = try JobScript(bytes: bytes)
+            #expect(script.escaped == text.replacingOccurrences(of: "\\", with: "\\\\"))
+            let set = try arguments("-t 7").overriding(script.directives(Sbatch.options))
+            #expect(set["job-name"] == "a b" && set["time"] == "7" && !set.has("cpus-per-task"))
+            #expect(script.warnings.last?.hasPrefix("line 7 is ignored") == true)
+            #expect(script.isConverted == (position > 1))
+        }
+        let latin = try JobScript(bytes: Array("#!/bin/sh\na\rb".utf8) + [0xE9])
+        #expect(latin.escaped == "#!/bin/sh\na\rb\\xe9\n")
+    }
+
+    @Test func `a script may be as large as its limit`() throws {
+        let start = Array("#!/bin/sh\n".utf8)
+        let full = start + repeatElement(0x20, count: JobScript.sizeBytesMax - start.count - 1)
+        #expect(try JobScript(bytes: full).escaped.utf8.count == JobScript.sizeBytesMax)
+        #expect(failure { _ = try JobScript(bytes: full + [0x20]) }.contains("120 KiB"))
+    }
+
+    @Test func `lists of hosts are read and written`() throws {
+        let names = ["a08", "a09", "a10", "a12", "b", "c9", "c10"]
+        #expect(SlurmText.hostList(names.reversed()) == "a[08-10,12],b,c[9-10]")
+        #expect(try SlurmText.hosts("a[08-10,12],b,c[9-10]") == names)
+        #expect(try SlurmText.hosts("n[1-65536]").count == SlurmText.hostsMax)
+        #expect(failure { _ = try SlurmText.hosts("n[0-65536]") }.contains("65536"))
+    }
+
+    @Test func `a task is shown in Slurm's words`() throws {
+        var task = TaskView(
+            id: "01900000-0000-7000-8000-000000013d52", state: "failed", command: [],
+            submitted: "2027-01-01T00:00:00.000Z")
+        task.labels = [JobLabel.cpus.setting("1"), JobLabel.throttle.setting("2")]
+        func shown(_ change: (inout TaskView) -> Void) -> String {
+            var changed = task
+            change(&changed)
+            let job = Job(task: changed, part: .whole, state: JobState(changed), run: changed)
+            return "\(job.id) \(job.state.rawValue) \(job.exitText)"
+        }
+        #expect(shown { $0.exitCode = 3 } == "81234 FAILED 3:0")
+        #expect(shown { $0.exitCode = 137 } == "81234 FAILED 0:9")
+        #expect(shown { $0.exitCode = 192 } == "81234 CANCELLED 0:0")
+        #expect(shown { $0.outOfMemory = true } == "81234 OUT_OF_MEMORY 0:125")
+        let limit = OutcomeReason.Cause.timedOut("60 s").message
+        #expect(shown { $0.reason = limit } == "81234 TIMEOUT 0:0")
+        let rest = Job(task: task, part: .members(MemberIndices(2...9)), state: .pending, run: nil)
+        #expect(rest.id == "81234_[2-9%2]")
+        let ids = try JobID.list(["81234_[2-9%2],7.batch"])
+        #expect(ids.map(\.number) == [81_234, 7] && ids[0].members == MemberIndices(2...9))
+        let durations = [3, 1_800, 3_600, 93_840].map { SlurmText.duration($0, isShort: true) }
+        #expect(durations == ["0:03", "30:00", "1:00:00", "1-02:04:00"])
+    }
+
+    @Test func `formats pad, cut and align`() throws {
+        let fields: [SlurmField<String>] = [.init("j", "Name", "NAME") { $0 }]
+        func line(_ words: String...) throws -> String {
+            try SlurmFormat(SlurmArguments(words, Squeue.options), usual: "%j", fields)
+                .line(of: "abc")
+        }
+        #expect(try line("-o", "<%.5j|%5j|%2j\t%j>") == "<  abc|abc  |ab\tabc>")
+        #expect(try line("-O", "name:.4|,Name") == " abc|abc                 ")
+        #expect(failure { _ = try line("-o", "%z") }.contains("%z"))
+    }
+}

@@ -1,0 +1,111 @@
+import Foundation
+import Glibc
+import Testing
+
+/// A Unix user runs job scripts through Slurm's commands, on real daemons that share a folder.
+@Suite(
+    .timeLimit(.minutes(4)),
+    .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
+struct SlurmJobTests {
+    private let user = UInt32.random(in: 300_000_000..<400_000_000)
+    private let top = "/tmp/magpie-slurm-\(UUID().uuidString.prefix(8))"
+    private var home: String { "\(top)/home" }
+
+    private static let script = """
+        #!/bin/bash
+        #SBATCH --array=1-3%2 --ntasks=1
+        #SBATCH --mail-type=END
+        srun --label sh -c 'echo $SLURM_ARRAY_TASK_ID $(id -u) $GREETING $PWD $SLURM_JOB_ID'
+        [ "$(hostname)" = "$SLURMD_NODENAME" ] && exit $((SLURM_ARRAY_TASK_ID - 1))
+        """
+
+    /// Runs a shell script as the user, in the shared folder.
+    private func run(_ script: String) async throws -> ProgramResult {
+        let start = "cd \(home) && eval \"$(client slurm env --shadow)\" || exit 99\n"
+        return try await Program.run(
+            "/usr/bin/setpriv",
+            [
+                "--reuid=\(user)", "--regid=\(user)", "--clear-groups", "/bin/sh", "-c",
+                start + script,
+            ],
+            environment: [
+                "MAGPIE_NODE": "unix:\(top)/socket", "HOME": home, "XDG_DATA_HOME": home,
+                "XDG_CACHE_HOME": home, "GREETING": "hello",
+                "PATH": "\(Program.folder.path):/usr/bin:/bin",
+            ])
+    }
+
+    @discardableResult
+    private func output(_ script: String) async throws -> String {
+        let result = try await run(script)
+        try #require(result.code == 0, "\(script): \(result.errors)")
+        return result.output.trimmingCharacters(in: .newlines)
+    }
+
+    @Test func `job scripts run as their submitter, and the commands follow them`() async throws {
+        for folder in [home, "\(top)/local"] {
+            try FileManager.default.createDirectory(
+                atPath: folder, withIntermediateDirectories: true)
+            chown(folder, user, user)
+        }
+        defer { try? FileManager.default.removeItem(atPath: top) }
+        try Self.script.replacingOccurrences(of: "\n", with: "\r\n")
+            .write(toFile: "\(home)/job.sh", atomically: false, encoding: .utf8)
+        let socket = ["--user-group", "\(user)", "--user-socket", "\(top)/socket"]
+        try await TestCluster.run(
+            of: 2, options: ["--shared-dir", home + "/"], ownOptions: [0: socket]
+        ) { _ in
+            try await checkArray()
+            try await checkSignalsAndCancel()
+            try await checkOutsideSharedFolder()
+            try await checkOtherUsersAreRefused()
+        }
+    }
+
+    private func checkArray() async throws {
+        let result = try await run("sbatch --wait --parsable job.sh")
+        #expect(result.code == 2 && result.errors.contains("--mail-type"), "\(result.errors)")
+        let job = result.output.trimmingCharacters(in: .newlines)
+        #expect(
+            try await output("sacct -nXPj \(job) -o JobID,State,ExitCode")
+                == "\(job)_1|COMPLETED|0:0\n\(job)_2|FAILED|1:0\n\(job)_3|FAILED|2:0")
+        let raw = try await output("sacct -nXPj \(job)_2 -o JobIDRaw")
+        #expect(try await output("cat slurm-\(job)_2.out") == "0: 2 \(user) hello \(home) \(raw)")
+        #expect(try await output("sinfo -ho '%P %D %N'") == "all* 2 node[1-2]")
+        #expect(try await run("echo in | srun sh -c 'grep -q in && exit 7'").code == 7)
+        #expect(try await run("client run sh job.sh").errors.contains("client slurm sbatch job.sh"))
+    }
+
+    private func checkSignalsAndCancel() async throws {
+        let job = try await output(
+            "sbatch --parsable -o log --wrap 'trap \"echo warned\" USR1; echo up; "
+                + "while :; do sleep 1 & wait; done'")
+        let child = try await output("sbatch --parsable -d afterok:\(job) --wrap true")
+        try await eventually("the job runs, and its child waits") {
+            try await run("cat log; squeue --me -ho '%i %t %r'").output
+                == "up\n\(child) PD Dependency\n\(job) R None\n"
+        }
+        try await output("scancel --batch --signal USR1 \(job)")
+        try await eventually("the script has the signal") {
+            try await output("cat log") == "up\nwarned"
+        }
+        #expect(try await output("scontrol show job \(job)").contains("StdOut=\(home)/log\n"))
+        try await output("scancel \(job)")
+        try await eventually("both are canceled") {
+            try await output("sacct -nXPj \(job),\(child) -o State") == "CANCELLED\nCANCELLED"
+        }
+        #expect(try await output("cat log").contains("*** JOB \(job) ON node"))
+    }
+
+    private func checkOutsideSharedFolder() async throws {
+        let enter = "cd \(top)/local && echo sent > in && "
+        #expect(try await output(enter + "sbatch -QW -o out --wrap 'cat in' && cat out") == "sent")
+        #expect(try await run(enter + "sbatch --wrap true").errors.contains("client cp "))
+    }
+
+    private func checkOtherUsersAreRefused() async throws {
+        #expect(try await run("sbatch --uid 0 --wrap id").errors.contains("--uid is not supported"))
+        let other = try await run("client run --volume \(home):/h --user 0 id")
+        #expect(other.errors.contains("runs as its submitter"))
+    }
+}
