@@ -47,6 +47,32 @@ import Testing
         #expect(throws: CodecError.self) { try OutcomeReason(decoding: encoded(513)) }
     }
 
+    @Test(arguments: [(1, ""), (17, " (17 preemptions so far)")] as [(UInt32, String)])
+    func `a preemption has fixed bytes, and is found before a note`(count: UInt32, tail: String) {
+        let preempted = OutcomeReason.Preempted(for: TaskID(Wide128(high: 1, low: 2)), count: count)
+        let stored = "preempted for 00000000-0000-0001-0000-000000000002" + tail
+        #expect(preempted.text == stored)
+        for text in [stored, stored + "; 3 limits are not enforced", stored + "\0u"] {
+            #expect(OutcomeReason(stored: text).preempted == preempted)
+        }
+        #expect(OutcomeReason("preempted for nobody").preempted == nil)
+    }
+
+    @Test(
+        arguments: [
+            ("canceled", .canceled), ("timedOut", .timedOut), ("handedBack", .handedBack),
+            ("drained", .drained), ("withdrawn", .withdrawn), ("forfeited", .forfeited),
+            ("outOfMemory", .outOfMemory), ("displaced", .displaced), ("filledDisk", .filledDisk),
+            ("tooManyProcesses", .tooManyProcesses), ("preempted", nil), ("preempted x", nil),
+            (
+                "preempted 00000000-0000-0001-0000-000000000002",
+                .preempted(for: TaskID(Wide128(high: 1, low: 2)))
+            ),
+        ] as [(String, EndCause?)])
+    func `an end cause is stored under a fixed name`(text: String, cause: EndCause?) {
+        #expect(EndCause(text: text) == cause && (cause?.text ?? text) == text)
+    }
+
     @Test func `a checkpoint and a start have fixed bytes, and fit beside the longest outputs`()
         throws
     {

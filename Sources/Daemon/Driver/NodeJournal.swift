@@ -47,7 +47,8 @@ struct NodeJournal {
         case .preempted(let preemption):
             count(.preemptions(preemption.ground))
             AuditLog(logger).write([
-                ("action", "task.preempt"), ("result", "ok"), ("task", "\(preemption.victim.task)"),
+                ("action", "tasks.preempt"), ("result", "ok"),
+                ("task", "\(preemption.victim.task)"),
                 ("for", "\(preemption.task)"), ("reason", preemption.ground.rawValue),
             ])
         case .leaseLapsed(let session):
