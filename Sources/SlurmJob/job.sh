@@ -8,7 +8,7 @@
 # shellcheck disable=SC2064,SC2317 # Traps are built from the loop's variables, and call functions.
 
 # The API sends a signal to this process alone. Real-time signal 34 + 10 * AUDIENCE + POSITION asks it to pass one on,
-# and 64 cancels the job. `JobSignal` in the client has the same lists.
+# and 64 stops the job. `JobSignal` in the client has the same lists.
 _signals=(HUP INT QUIT USR1 USR2 ALRM TERM CONT STOP URG)
 _audiences=(signal_steps signal_script signal_all)
 _passed=(HUP INT QUIT USR1 USR2 ALRM TERM)
@@ -76,7 +76,7 @@ signal_all() {
     local _folder _name
     for _folder in /proc/[0-9]*; do
         read -r _name <"$_folder/comm" || continue
-        [[ $_name == srun || $_folder == /proc/1 || $_folder == "/proc/$$" ]] || kill -s "$1" "${_folder#/proc/}"
+        case $_name:${_folder#/proc/} in srun:* | *:1 | *:$$ | *:"$BASHPID") ;; *) kill -s "$1" "${_folder#/proc/}" ;; esac
     done
 }
 
@@ -90,22 +90,35 @@ await() {
     done
 }
 
+# stop ENDING: asks all processes to end, as Slurm does. Only a requeue can still become something else.
 stop() {
     local _cause=''
-    ((!_limit || SECONDS + 5 < _limit)) || _cause=' DUE TO TIME LIMIT'
+    [[ ! $_ending || $_ending == requeue ]] || return
+    _ending=$1
+    [[ $1 != requeue ]] || _cause=' DUE TO JOB REQUEUE'
+    [[ $1 != timeout ]] && ((_requeues || !_limit || SECONDS + 5 < _limit)) || _cause=' DUE TO TIME LIMIT'
     printf 'slurmstepd: error: *** JOB %s ON %s CANCELLED AT %(%FT%T)T%s ***\n' \
         "$SLURM_JOB_ID" "$MAGPIE_NODE_NAME" -1 "$_cause" >&8
-    _stopped=1
     signal_all CONT
     signal_all TERM
-}
-
-# The node does not know of this cancel, so nobody else ends a job that ignores SIGTERM.
-cancel() {
-    _canceled=1
-    stop
     (sleep 30 && signal_all KILL) &
 }
+
+# request ENDING: asks the main process to stop the job. Its signal means "cancel" unless a file says otherwise.
+request() {
+    echo "$1" >"$MAGPIE_SLURM_DIR/request"
+    kill -s RTMAX "$(<"$MAGPIE_SLURM_DIR/pid")"
+}
+
+heed_request() {
+    local _request=cancel
+    read -r _request <"$MAGPIE_SLURM_DIR/request"
+    rm -f "$MAGPIE_SLURM_DIR/request"
+    stop "$_request"
+}
+
+# after SECONDS COMMAND...: runs it later, whichever signals the job gets meanwhile.
+after() { (trap '' "${_passed[@]}" && sleep "$1" && "${@:2}") & }
 
 # Sets the variables that depend on the node, or on the task's ID. `JobID` in the client derives the same numbers.
 describe_job() {
@@ -130,14 +143,32 @@ install_commands() {
     for _name in srun scontrol sbatch squeue sacct scancel sinfo; do
         printf '#!%s -p\n%s\n' "$BASH" "$MAGPIE_SLURM_PROGRAM" >"$MAGPIE_SLURM_DIR/bin/$_name"
     done
+    echo $$ >"$MAGPIE_SLURM_DIR/pid"
     printf %b "$MAGPIE_SLURM_SCRIPT" >"$MAGPIE_SLURM_DIR/slurm_script"
     chmod u+x "$MAGPIE_SLURM_DIR"/{bin/*,slurm_script}
 }
 
+# run_once COMMAND...: runs the batch script, or the only step, until it ends or is stopped.
+run_once() {
+    local _name _code
+    for _name in "$_output" "$_error"; do [[ ! $_name ]] || prepare "$(expand "$_name" '' 0)" 2>&8; done
+    (trap - INT QUIT && exec 2>&8 8>&- && redirect '' 0 && exec "$@") <&0 &
+    _script=$!
+    [[ ! ${_error:-$_output} ]] || exec 8>>"$(expand "${_error:-$_output}" '' 0)"
+    [[ ! $_warning ]] || after "${_warning#*@}" kill "-${_warning%@*}" $$
+    # The node has the limit of any other job.
+    ((!_requeues || !_limit)) || after "$_limit" request timeout
+    await "$_script"
+    _code=$?
+    # The container ends with this process, and steps may still be saving their work.
+    while [[ $_ending && $(step_processes) ]]; do sleep 0.2; done
+    return $_code
+}
+
 run_job() {
-    local _output=$MAGPIE_SLURM_OUTPUT _error=$MAGPIE_SLURM_ERROR _input=$MAGPIE_SLURM_INPUT
-    local _limit=${MAGPIE_SLURM_LIMIT:-0} _warning=$MAGPIE_SLURM_WARNING _mode=$MAGPIE_SLURM_MODE _name _number _code
-    local _stopped='' _canceled=''
+    local _output=$MAGPIE_SLURM_OUTPUT _error=$MAGPIE_SLURM_ERROR _input=$MAGPIE_SLURM_INPUT _mode=$MAGPIE_SLURM_MODE
+    local _limit=${MAGPIE_SLURM_LIMIT:-0} _warning=$MAGPIE_SLURM_WARNING _requeues=${MAGPIE_SLURM_REQUEUES:-0}
+    local _ending='' _name _number _code
     describe_job
     install_commands
     umask "$MAGPIE_SLURM_UMASK"
@@ -147,26 +178,26 @@ run_job() {
         step) set -- srun "$@" ;;
         *) set -- "$MAGPIE_SLURM_DIR/slurm_script" "$@" ;;
     esac
-    for _name in "$_output" "$_error"; do [[ ! $_name ]] || prepare "$(expand "$_name" '' 0)"; done
-    redirect '' 0
-    (trap - INT QUIT && exec "$@") <&0 &
-    _script=$!
     # The shell's own remarks on its children are not the job's output.
     exec 8>&2 2>/dev/null
     for _name in "${_passed[@]}"; do trap "_interrupted=1; signal_all $_name" "$_name"; done
     for _number in {0..29}; do
         trap "_interrupted=1; ${_audiences[_number / 10]} ${_signals[_number % 10]}" $((34 + _number))
     done
-    trap '_interrupted=1; stop' TERM
-    trap '_interrupted=1; cancel' RTMAX
-    [[ ! $_warning ]] || (trap '' "${_passed[@]}" && sleep "${_warning#*@}" && kill "-${_warning%@*}" $$) &
-    await "$_script"
-    _code=$?
-    # The container ends with this process, and steps may still be saving their work.
-    while [[ $_stopped && $(step_processes) ]]; do sleep 0.2; done
+    trap '_interrupted=1; stop node' TERM
+    trap '_interrupted=1; heed_request' RTMAX
+    while true; do
+        run_once "$@"
+        _code=$?
+        [[ $_ending == requeue ]] || break
+        signal_all KILL
+        export SLURM_RESTART_COUNT=$((SLURM_RESTART_COUNT + 1))
+        [[ $_ending == requeue ]] || break
+        _ending=''
+    done
     rm -rf "$MAGPIE_SLURM_DIR"
-    [[ ! $_canceled ]] || exit $((128 + 64))
-    exit $_code
+    # `JobState` in the client knows these two codes.
+    case $_ending in cancel) exit 192 ;; timeout) exit 191 ;; *) exit $_code ;; esac
 }
 
 # reserve CPUS: waits until the job's other steps leave so many CPUs, and sets _step.
@@ -300,9 +331,20 @@ run_step() {
     exit $_worst
 }
 
+# The job starts again in its container: it cannot reach the cluster to give its place up.
+requeue() {
+    [[ $1 == "$SLURM_JOB_ID" || $1 == "${SLURM_ARRAY_JOB_ID}_$SLURM_ARRAY_TASK_ID" ]] ||
+        fail "requeue $1 is not supported: a job can requeue only itself"
+    ((MAGPIE_SLURM_REQUEUES)) || fail "this job cannot be requeued; submit it with sbatch --requeue"
+    ((SLURM_RESTART_COUNT < MAGPIE_SLURM_REQUEUES)) || fail "a job can be requeued $MAGPIE_SLURM_REQUEUES times"
+    trap '' TERM
+    request requeue
+}
+
 run_control() {
     local _subject="$1 $2"
     case $_subject in
+        requeue\ *) requeue "$2" ;;
         'show hostname' | 'show hostnames')
             [[ $3 != *[* ]] || fail "ranges of host names are not supported inside a job"
             tr , '\n' <<<"${3:-$MAGPIE_NODE_NAME}"

@@ -77,6 +77,7 @@ import Testing
         #expect(try spec("-w n2").constraints?.first == "rack=2")
         #expect(try spec("-x n3").constraints?.first == "partition=short")
         let array = try spec("-a 1-9:2%3 -t 10 --signal=B:USR1@90 --export=NONE,B=2")
+        #expect(array.timeoutSeconds == nil, "it may requeue itself, so it keeps its own limit")
         #expect(try array.array?.array().parallelMax == 3)
         let variables = Set(array.environment ?? [])
         let expected = [

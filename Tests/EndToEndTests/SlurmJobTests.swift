@@ -57,6 +57,7 @@ struct SlurmJobTests {
         ) { _ in
             try await checkArray()
             try await checkSignalsAndCancel()
+            try await checkRequeue()
             try await checkOutsideSharedFolder()
             try await checkOtherUsersAreRefused()
         }
@@ -95,6 +96,14 @@ struct SlurmJobTests {
             try await output("sacct -nXPj \(job),\(child) -o State") == "CANCELLED\nCANCELLED"
         }
         #expect(try await output("cat log").contains("*** JOB \(job) ON node"))
+    }
+
+    private func checkRequeue() async throws {
+        let script =
+            "[ $SLURM_RESTART_COUNT ] || { scontrol requeue $SLURM_JOB_ID; sleep 600; }; "
+            + "echo $SLURM_RESTART_COUNT"
+        let submit = "sbatch -QW --requeue --time 5 -o again --wrap '\(script)'"
+        #expect(try await output("\(submit) && cat again") == "1")
     }
 
     private func checkOutsideSharedFolder() async throws {

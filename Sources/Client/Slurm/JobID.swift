@@ -86,7 +86,7 @@ enum JobSignal {
         case all
     }
 
-    /// Ends the job as a cancel does; the job then exits with 128 more than this.
+    /// Ends the job as a cancel does.
     static let cancel: Int32 = 64
 
     private static let names = "HUP INT QUIT USR1 USR2 ALRM TERM CONT STOP URG"

@@ -18,6 +18,9 @@ enum JobState: String, CaseIterable, Sendable {
         REQUEUED RQ REQUEUE_HOLD RH REVOKED RV SPECIAL_EXIT SE STOPPED ST
         """.split(separator: " ").map(String.init)
 
+    /// The exit codes of `job.sh` for the ends of which the node knows nothing.
+    private static let ownEnds: [Int32: JobState] = [191: .timeout, 192: .canceled]
+
     var code: String {
         switch self {
         case .pending: "PD"
@@ -55,8 +58,7 @@ enum JobState: String, CaseIterable, Sendable {
             } else if task.outOfMemory {
                 self = .outOfMemory
             } else {
-                self =
-                    task.isSlurmJob && task.exitCode == 128 + JobSignal.cancel ? .canceled : .failed
+                self = task.exitCode.flatMap { task.isSlurmJob ? Self.ownEnds[$0] : nil } ?? .failed
             }
         default: self = .pending
         }

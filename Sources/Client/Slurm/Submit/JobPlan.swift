@@ -35,6 +35,8 @@ struct JobPlan {
 
     /// The most members of an array; `squeue` and `sacct` ask for each one that has started.
     static let membersMax = 100_001
+    /// How often a job may requeue itself.
+    private static let requeuesMax = 1_000
 
     init(_ arguments: SlurmArguments, _ work: Work, name: String, from origin: Origin) throws {
         var resources = try JobResources(arguments)
@@ -54,7 +56,7 @@ struct JobPlan {
         if origin.access.hostNetwork == true { options.append("--network=host") }
         variables.merge(resources.variables) { $1 }
         describe(resources, arguments, origin)
-        try readTimes(arguments)
+        try readTimes(arguments, work)
         try readQueueing(arguments)
         try readArray(arguments)
         try read(work, arguments, origin.folder)
@@ -96,7 +98,7 @@ struct JobPlan {
         variables["MAGPIE_SLURM_UMASK"] = String(origin.umask, radix: 8)
     }
 
-    private mutating func readTimes(_ arguments: SlurmArguments) throws {
+    private mutating func readTimes(_ arguments: SlurmArguments, _ work: Work) throws {
         if let begin = arguments["begin"] {
             do {
                 let time = try Quantities.startTime(begin, now: .now, zone: .local)
@@ -106,8 +108,16 @@ struct JobPlan {
             }
         }
         let warning = try arguments["signal"].map(Self.warning)
-        guard let minutes = try SlurmText.minutes(arguments["time"] ?? "0") else { return }
-        options.append("--timeout=\(minutes)m")
+        let minutes = try SlurmText.minutes(arguments["time"] ?? "0")
+        // A requeue renews the limit, so the job keeps it then. Other jobs tell the scheduler theirs.
+        let choice = arguments.last(of: "requeue", "no-requeue")
+        var mayRequeue = false
+        if case .script = work {
+            mayRequeue = choice.map { $0.name == "requeue" } ?? (warning != nil || minutes == nil)
+        }
+        if mayRequeue { variables["MAGPIE_SLURM_REQUEUES"] = "\(Self.requeuesMax)" }
+        guard let minutes else { return }
+        if !mayRequeue { options.append("--timeout=\(minutes)m") }
         label(.minutes, "\(minutes)")
         variables["MAGPIE_SLURM_LIMIT"] = "\(minutes * 60)"
         guard let warning else { return }
