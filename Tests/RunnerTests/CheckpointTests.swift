@@ -295,13 +295,15 @@ struct CheckpointTests {
                 bench, "\(script); pause 1", from: start, inputs: try bench.upload("touch main"))
             try await job.reach(1)
             #expect(try await job.stop() == code)
-            #expect(try await job.store(.periodic, after: start) == .unchanged)
+            // The files of a dead program are closed and quiet, which proves nothing.
+            async let periodic = job.store(.periodic, after: start)
             if let expected {
                 let tree = try await job.tree(code < 128 ? .exited : .killed, after: start)
                 #expect(try bench.listing(tree).last == expected)
             } else {
                 #expect(try await job.store(.killed, after: start).cause == .interrupted)
             }
+            #expect(try await periodic.cause == .interrupted)
             let outputs = try await bench.storeOutputs(job.id, job.spec.files)
             #expect(try bench.listing(outputs.files) == ["ckpt/", expected ?? "ckpt/step=1"])
         }

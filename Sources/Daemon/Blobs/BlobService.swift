@@ -156,7 +156,7 @@ final class BlobService: Sendable {
         }
         let start = ContinuousClock.now
         runner.storeCheckpoint(of: id, request) { [self] result in
-            checkpoints.withLock { $0.record(result, after: .now - start) }
+            checkpoints.withLock { $0.record(result, request.occasion, after: .now - start) }
             answer(result)
         }
     }

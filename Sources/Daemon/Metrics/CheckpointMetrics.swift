@@ -12,12 +12,17 @@ struct CheckpointMetrics: Sendable {
         + CheckpointFailure.Cause.allCases.filter { $0 != .notCopied && $0 != .timedOut }
         .map(\.rawValue)
 
-    mutating func record(_ result: CheckpointResult, after time: Duration) {
+    mutating func record(
+        _ result: CheckpointResult, _ occasion: CheckpointRequest.Occasion, after time: Duration
+    ) {
         switch result {
         case .stored:
             counts["stored", default: 0] += 1
             storeTimes.add(time)
         case .unchanged: counts["unchanged", default: 0] += 1
+        // The final one takes its place.
+        case .notStored(let failure) where failure.cause == .interrupted && occasion == .periodic:
+            break
         case .notStored(let failure): counts[failure.cause.rawValue, default: 0] += 1
         }
     }

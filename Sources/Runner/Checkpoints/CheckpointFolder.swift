@@ -119,6 +119,11 @@ struct CheckpointFolder: Sendable {
         tree.map { Files.text(storedFile) == "\(version) \($0)" } ?? false
     }
 
+    /// The tree that `remember` has noted.
+    var lastTree: BlobDigest? {
+        Files.text(storedFile)?.split(separator: " ").last.flatMap { BlobDigest(String($0)) }
+    }
+
     /// Notes which tree a version of the folder has given; `nil` if the version does not tell.
     func remember(_ tree: BlobDigest, as version: BlobDigest?) {
         Files.remove(storedFile)

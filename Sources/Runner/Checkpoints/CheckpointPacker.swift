@@ -58,7 +58,7 @@ struct CheckpointPacker: Sendable {
                     survey, open, stop: folder.stopTime ?? Files.written(paths.endCauseFile),
                     exit: Files.written(paths.exitFile))
             {
-                if let previous = request.previous { folder.planRollback(to: previous) }
+                if let last = request.previous ?? folder.lastTree { folder.planRollback(to: last) }
                 throw CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
             }
             return try store(folder, version: survey.version, previous: request.previous)

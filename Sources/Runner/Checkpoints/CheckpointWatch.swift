@@ -22,6 +22,9 @@ final class CheckpointWatch: @unchecked Sendable {
         case wait(CheckpointFailure, atLeast: Duration)
     }
 
+    /// The answer to a request that the container's end has overtaken.
+    static let abandoned = CheckpointResult.notStored(CheckpointFailure(.interrupted))
+
     /// The time without a change that is awaited at first, if the interval is long enough.
     private static let quietTimeMax: Duration = .seconds(2)
     /// The shortest and the longest time between two looks.
@@ -39,6 +42,7 @@ final class CheckpointWatch: @unchecked Sendable {
     private let queue = DispatchQueue(label: "magpie.checkpoint")
     /// Guarded by `queue`, like the rest.
     private var request: Request?
+    private var isClosed = false
     private var quietTime: Duration
     private var nextTick: DispatchWorkItem?
 
@@ -55,7 +59,7 @@ final class CheckpointWatch: @unchecked Sendable {
     /// Stores the folder at the next quiet moment, or gives up after an interval; returns at once.
     func store(previous: BlobDigest?, _ answer: @escaping Answer) {
         queue.async { [self] in
-            request?.answer(.unchanged)
+            guard !isClosed, request == nil else { return answer(Self.abandoned) }
             // A log that was opened just now needs the whole interval to show that it is one.
             let due = ContinuousClock.now + folder.interval + Self.quietTimeMax
             request = Request(previous: previous, due: due, answer: answer)
@@ -75,14 +79,22 @@ final class CheckpointWatch: @unchecked Sendable {
         _ = isDone.wait(timeout: .now() + Self.signalDelayMax)
     }
 
-    /// Stops watching, and answers an open request; returns at once.
+    /// Stops watching and reading; returns at once.
     func end() {
         isEnded.store(true, ordering: .relaxed)
         queue.async { [self] in tick() }
     }
 
-    /// After `end`, blocks until the folder is no longer read.
-    func awaitEnd() { queue.sync {} }
+    /// Ends, blocks until the folder is no longer read, and answers an open request.
+    ///
+    /// The core knows of the container's end by now, so it makes no warning of that answer.
+    func close() {
+        end()
+        queue.sync {
+            isClosed = true
+            request.take()?.answer(Self.abandoned)
+        }
+    }
 
     /// Once a stop has begun, a closed file proves nothing; the final checkpoint takes over.
     private var isStopping: Bool {
@@ -94,10 +106,10 @@ final class CheckpointWatch: @unchecked Sendable {
         nextTick.take()?.cancel()
         let start = ContinuousClock.now
         var pause = min(folder.interval / 20, Self.pauses.upperBound)
-        if isStopping {
-            request.take()?.answer(.unchanged)
-        } else if let request {
+        guard !isEnded.load(ordering: .relaxed) else { return }
+        if let request, !isStopping {
             switch step(for: request) {
+            case .wait where isStopping: break
             case .wait(_, let time) where start < request.due: pause = time
             case .wait(let failure, _):
                 // A program that saves more often than that has shorter pauses.
@@ -105,10 +117,9 @@ final class CheckpointWatch: @unchecked Sendable {
                 self.request.take()?.answer(.notStored(failure))
             case .answer(let result): self.request.take()?.answer(result)
             }
-        } else {
+        } else if !isStopping {
             activity.glance()
         }
-        guard !isEnded.load(ordering: .relaxed) else { return }
         let rest = min(
             (ContinuousClock.now - start) * Self.pausePerLookTime, Self.pauses.upperBound)
         let next = DispatchWorkItem { [self] in tick() }
@@ -138,8 +149,8 @@ final class CheckpointWatch: @unchecked Sendable {
             let overtaken = CheckpointFailure(.busy, detail: "it changed while it was read")
             return result.map(Step.answer) ?? .wait(overtaken, atLeast: .zero)
         } catch {
-            guard !isStopping else { return .answer(.unchanged) }
             let failure = CheckpointFailure(error, in: folder.work)
+            guard !isStopping else { return .wait(failure, atLeast: .zero) }
             // A program that replaces the whole folder leaves none for a moment.
             let isGap = failure.cause == .empty && (try? folder.survey().finding) == .missing
             guard isGap, request.previous != nil else { return .answer(.notStored(failure)) }

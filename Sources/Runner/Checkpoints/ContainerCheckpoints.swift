@@ -35,9 +35,7 @@ final class ContainerCheckpoints: Sendable {
 
     /// Blocks until a container's folder is no longer watched or read.
     func forget(_ id: ContainerID) {
-        let watch = watches.withLock { $0.removeValue(forKey: id) }
-        watch?.end()
-        watch?.awaitEnd()
+        watches.withLock { $0.removeValue(forKey: id) }?.close()
     }
 
     func endAll() { for watch in watches.withLock({ Array($0.values) }) { watch.end() } }
@@ -46,7 +44,7 @@ final class ContainerCheckpoints: Sendable {
     func storePeriodic(
         _ id: ContainerID, _ request: CheckpointRequest, _ answer: @escaping CheckpointWatch.Answer
     ) {
-        guard let watch = watch(id) else { return answer(.unchanged) }
+        guard let watch = watch(id) else { return answer(CheckpointWatch.abandoned) }
         watch.store(previous: request.previous, answer)
     }
 
