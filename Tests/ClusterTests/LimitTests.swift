@@ -154,6 +154,21 @@ import Testing
         #expect(cluster.startCount(after: .seconds(2)) == 3)
     }
 
+    @Test func `a task over its limit preempts nothing`() throws {
+        let cluster = try FileCluster(1)
+        var victim = Self.spec(of: "bob", millis: 1_000)
+        (victim.isPreemptible, victim.priority) = (true, -1)
+        let (_, id) = try cluster.launch(victim, as: FileCluster.task(1))
+        cluster.limit([.cpus: .atMost(50)])
+        cluster.submit(2, Self.spec())
+        let before = cluster[0].commands.count { $0.id == id }
+        cluster.run(for: .seconds(20))
+        #expect(cluster[0].commands.count { $0.id == id } == before)
+        cluster.limit([.cpus: .unset])
+        cluster.run(for: .seconds(20))
+        #expect(cluster[0].commands.count { $0.id == id } > before)
+    }
+
     // MARK: Unfinished tasks
 
     @Test func `unfinished tasks refuse tasks, arrays and schedules, but no repeat`() throws {
@@ -167,6 +182,7 @@ import Testing
         let message = cluster.submit(3, Self.spec())?.refusal?.message
         #expect(message?.contains("alice over the limit of 4 unfinished tasks (4 now)") == true)
         var schedule = Self.spec()
+        schedule.name = "yearly"
         schedule.schedule = ScheduleSpec(cron: "0 0 1 1 *", zone: "UTC")
         func add() -> NodeReply? {
             cluster.reply(0, .schedule(.add(schedule, id: nil, ack: .copies(1), zone: .utc)))

@@ -27,11 +27,14 @@ struct SubmitterLimitTests {
                 """
                 await logged $(client run -d --cpus 1 --timeout 1h sh -c 'echo up; sleep 600') up
                 client run -d --name held --cpus 1 true
-                client why held | grep 'put root over the limit of 1 core (about [56][09] min left)'
+                client why held | grep 'put root over the limit of 1 core'
+                client why held | grep -E 'Time left: +about (5.|60) min'
                 client limits | grep -E '^root +0/- +1/1 +64M/1G .default. +2/3$'
                 exits 0 client run -d --cpus 2 true; said 'alone is over the limit of 1 core'
                 exits 125 client run -d true; said 'over the limit of 3 unfinished tasks'
                 exits 1 client schedule add yearly --cron @yearly true; said 'schedule would put'
+                exits 0 client limits set root --tasks 1; said 'root has 3 unfinished tasks'
+                exits 0 client limits set --default --tasks 2; [ ! -s "$OWN/errors" ]
                 client limits --json | grep '"own"'
                 """)
             try await admin.run(

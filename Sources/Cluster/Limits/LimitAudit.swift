@@ -29,9 +29,7 @@ package struct LimitAudit {
     }
 
     /// The same, as the node has kept it.
-    package var counted: [String: Resources] {
-        Dictionary(ledger.held.map { ($0.submitter, $0.resources) }, uniquingKeysWith: +)
-    }
+    package var counted: [String: Resources] { ledger.reserved }
 
     /// A submitter's limit; `nil` when there is none.
     package func limit(_ kind: LimitKind, of submitter: String) -> UInt64? {

@@ -25,6 +25,7 @@ struct LimitLedger: Sendable {
     private(set) var allowances = LimitAllowances()
     private(set) var unfinished = UnfinishedTasks()
     private var entries: [TaskID: Entry] = [:]
+    private var tasksBySubmitter: [String: Set<TaskID>] = [:]
 
     init(node: NodeID, _ configuration: NodeConfiguration) {
         self.node = node
@@ -39,7 +40,10 @@ struct LimitLedger: Sendable {
     /// Takes in new limits; the first one costs a scan of the table.
     mutating func adopt(_ limits: LimitTable, _ table: TaskTable) {
         let isNew = limits.isInForce != self.limits.isInForce
-        if isNew { (allowances, unfinished, entries) = (LimitAllowances(), UnfinishedTasks(), [:]) }
+        if isNew {
+            (allowances, unfinished) = (LimitAllowances(), UnfinishedTasks())
+            (entries, tasksBySubmitter) = ([:], [:])
+        }
         allowances.mutation = mutation
         allowances.limits = limits
         guard isNew, limits.isInForce else { return }
@@ -99,11 +103,20 @@ struct LimitLedger: Sendable {
         mutation.isOn(.ignoresTaskLimit) ? nil : unfinished.refusal(of: spec, limits, arrays)
     }
 
-    /// The counted tasks that the table shows as held, in any order.
-    var held: [(task: TaskID, submitter: String, resources: Resources)] {
-        entries.compactMap { task, entry in
-            if case .held = entry.basis { (task, entry.submitter, entry.resources) } else { nil }
+    /// A submitter's counted tasks that the table shows as held, in any order.
+    func held(by submitter: String) -> [(task: TaskID, resources: Resources)] {
+        (tasksBySubmitter[submitter] ?? []).compactMap { task in
+            guard let entry = entries[task], case .held = entry.basis else { return nil }
+            return (task, entry.resources)
         }
+    }
+
+    /// What those tasks reserve, for each submitter that has any.
+    var reserved: [String: Resources] {
+        let all = tasksBySubmitter.keys.flatMap { name in
+            held(by: name).map { (name, $0.resources) }
+        }
+        return Dictionary(all, uniquingKeysWith: +)
     }
 
     // MARK: Helpers
@@ -116,11 +129,16 @@ struct LimitLedger: Sendable {
         let entry = Entry(
             submitter: record.spec.submitter ?? "", resources: record.spec.resources, basis: basis)
         entries[record.id] = entry
+        tasksBySubmitter[entry.submitter, default: []].insert(record.id)
         allowances.add(entry.resources, to: entry.submitter)
     }
 
     private mutating func uncount(_ task: TaskID) -> [Action] {
         guard let entry = entries.removeValue(forKey: task) else { return [] }
+        tasksBySubmitter[entry.submitter]?.remove(task)
+        if tasksBySubmitter[entry.submitter]?.isEmpty == true {
+            tasksBySubmitter[entry.submitter] = nil
+        }
         allowances.subtract(entry.resources, from: entry.submitter)
         return allowances[entry.submitter] == nil ? [] : [.wakeScheduler]
     }

@@ -23,7 +23,7 @@ package struct LimitReport {
 
     /// Those who have limits of their own or unfinished tasks, in order of their names.
     package var submitters: [LimitStatus] {
-        let reserved = Dictionary(ledger.held.map { ($0.submitter, $0.resources) }) { $0 + $1 }
+        let reserved = ledger.reserved
         let named = ledger.limits.rows.filter { $0.setting != .unset }.map(\.key.submitter)
         return Set(named).subtracting([""]).union(reserved.keys).union(ledger.unfinished.submitters)
             .sorted().map { status(of: $0, reserved: reserved[$0] ?? .zero) }
@@ -47,8 +47,8 @@ package struct LimitReport {
 
     /// Why a task waits for others of its submitter; `nil` when it does not.
     func wait(of spec: TaskSpec, needing demand: Resources, at time: WallTime?) -> WaitReason? {
-        guard ledger.allowances[spec.submitter ?? ""] != nil else { return nil }
-        let held = ledger.held.filter { $0.submitter == spec.submitter ?? "" }
+        guard ledger.allowances[spec.submitter ?? ""]?.admits(demand) == false else { return nil }
+        let held = ledger.held(by: spec.submitter ?? "")
         var total = held.reduce(demand) { $0 + $1.resources }
         guard let (kind, limit) = exceeded(by: total, of: spec) else { return nil }
         var wait = WaitReason(

@@ -202,7 +202,7 @@ package struct Stealer: Sendable {
         if let end = restEnd, end <= now { restEnd = nil }
         nextPass.bringForward(to: restEnd)
         if let kept, !kept.resources.fits(within: room(beside: .zero)) { self.kept = nil }
-        if let kept, !queue.isWithinLimit(kept.task) { self.kept = nil }
+        if let kept, !queue.isWithinLimit(kept.task) { (self.kept, nextLook) = (nil, .zero) }
         let contention = Contention(policy, ring, shares, at: now)
         let order = LineOrder(&queue, from: firstLine, fitting: room, shares, contention, at: now)
         firstLine = order.nextStart

@@ -58,7 +58,8 @@ struct LimitController: Sendable {
     {
         guard let name = view.submitter, change.submitter ?? name == name else { return [] }
         return LimitKind.allCases.compactMap { kind in
-            guard change.settings[kind] != nil, let limit = view.limits[kind],
+            let isAffected = change.submitter != nil || !view.own.contains(kind.name)
+            guard isAffected, change.settings[kind] != nil, let limit = view.limits[kind],
                 let used = view.used[kind], used > limit
             else { return nil }
             return "\(name) has \(kind.text(used)), over the limit of \(kind.number(limit)); "
