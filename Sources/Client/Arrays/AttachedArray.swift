@@ -52,7 +52,8 @@ final class AttachedArray {
         printer.memberFailed = { [self] in try report($0, $1) }
         var output = ArrayOutput(of: array.id, connection, keepsOrder: keepsOrder, printer: printer)
         let hint = QueueHint.begin(
-            for: array.id, told: array.waiting, hasParents: submission.hasParents, connection)
+            for: array.id, told: array.waiting, hasParents: submission.hasParents, connection,
+            checkpoints: CheckpointNotices())
         defer { hint.cancel() }
         let ended: TaskView
         do {

@@ -99,6 +99,19 @@ extension Node {
         table.chunk(id).map(waits(at: nil).status)
     }
 
+    /// The first of an array's open members whose last checkpoint was not stored, and why.
+    package func checkpointWarning(ofArray id: TaskID) -> (
+        index: UInt32, failure: CheckpointFailure
+    )? {
+        for row in table.chunkRows(of: id) where row.outcome == nil {
+            if let failure = row.knownCheckpoints.warning, let index = row.spec.chunk?.indices.first
+            {
+                return (index, failure)
+            }
+        }
+        return nil
+    }
+
     /// The chunk that a row belongs to; `nil` for any other ID.
     package func chunkID(of task: TaskID) -> ChunkID? {
         table.record(task)?.spec.chunk.map { ChunkID(array: $0.array, number: $0.number) }

@@ -84,6 +84,9 @@ struct CheckpointTripTests {
         exits 0 client run --name lazy --checkpoint other true
         said 'checkpoint was not stored: the folder is missing or empty'
         client status lazy | grep '^Warning: .*missing or empty'
+        client run -d --name idle --array 4 --checkpoint ckpt --checkpoint-every 1s sh -c 'rmdir ckpt; touch ckpt; sleep 600'
+        await sh -c 'client status idle | grep "^Warning: .*member 4: the path is not a folder"'
+        client cancel idle
         exits 125 client run --checkpoint /tmp/ckpt true; said '--checkpoint: /tmp/ckpt is outside'
         exits 125 client run --checkpoint a --array 1-4 --chunk 2 true; said 'omit --chunk'
         exits 125 client run --checkpoint-every 1m true; said 'add --checkpoint DIR'
@@ -96,7 +99,7 @@ struct CheckpointTripTests {
             try await UserShell(folder: cluster.folder.appendingPathComponent("user"), node: node)
                 .run(Self.job + Self.onOneNode)
             let samples = try await node.metrics().samples
-            #expect(samples[#"magpie_checkpoints_total{result="empty"}"#] == 1)
+            #expect(samples[#"magpie_checkpoints_total{result="empty"}"#] ?? 0 >= 1)
             #expect(samples["magpie_checkpoint_store_seconds_count"] ?? 0 >= 2)
         }
     }

@@ -69,6 +69,12 @@ struct TaskController: Sendable {
             view.outputs?.lost = await trees.isLost(files.digest)
         }
         guard task.array != nil else { return view }
+        if task.spec.checkpoint != nil,
+            let (index, failure) = try await driver.read({ $0.checkpointWarning(ofArray: task.id) })
+        {
+            view.checkpointWarning = CheckpointWarningView(
+                cause: failure.cause.rawValue, message: "member \(index): \(failure.message)")
+        }
         if task.spec.files != nil {
             let results = try await driver.read { $0.chunkResults(of: task.id) }
             view.outputs = OutputsView(ofArray: task, results)
