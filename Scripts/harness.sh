@@ -107,3 +107,16 @@ build_release() {
     "$tree/Scripts/build" "${products[@]}" >&2 || return
     swift build --package-path "$tree" -c release --show-bin-path
 }
+
+# python_environment NAME PIP-ARGUMENT...: prints the path of a virtual environment with these packages.
+# It is made once and kept.
+python_environment() {
+    local folder=$root/.build/python/$1
+    if [ "$(cat "$folder/packages" 2>/dev/null)" != "${*:2}" ]; then
+        install_packages python3-venv >&2
+        /usr/bin/python3 -m venv --clear "$folder" >&2 || return
+        "$folder/bin/pip" install --quiet "${@:2}" >&2 || return
+        echo "${*:2}" >"$folder/packages"
+    fi
+    echo "$folder"
+}

@@ -1,7 +1,7 @@
 """Both ends of the connections that ForwardTests sends through `client forward`.
 
-    peer.py serve HOST PORT    in the task; the first line of a connection says what to do with it
-    peer.py CHECK PORT         on the client's machine; prints a result, or fails
+peer.py serve HOST PORT    in the task; the first line of a connection says what to do with it
+peer.py CHECK PORT         on the client's machine; prints a result, or fails
 """
 
 import hashlib

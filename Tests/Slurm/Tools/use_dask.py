@@ -5,7 +5,9 @@ import os
 from dask.distributed import Client
 from dask_jobqueue import SLURMCluster
 
-cluster = SLURMCluster(cores=2, processes=1, memory="1GB", interface="lo", scheduler_options={"dashboard": False})
+cluster = SLURMCluster(
+    cores=2, processes=1, memory="1GB", interface="lo", scheduler_options={"dashboard": False}
+)
 with cluster, Client(cluster) as client:
     cluster.scale(jobs=3)
     client.wait_for_workers(3, timeout=300)

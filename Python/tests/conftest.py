@@ -1,0 +1,70 @@
+"""One real daemon for all tests. `daemon` and `client` must be on the PATH."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+import time
+
+import pytest
+
+import magpie
+
+
+@pytest.fixture(scope="session")
+def node():
+    if os.geteuid() != 0:
+        pytest.skip("containers in these tests need root")
+    folder = tempfile.mkdtemp(prefix="magpie-python-")
+    data = f"{folder}/node"
+    command = ["daemon", "start", "--data-dir", data, "--bind", "127.0.0.1:0", "--cpus", "2"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as daemon:
+        try:
+            assert daemon.stdout.readline().startswith("ready")
+            with pytest.MonkeyPatch.context() as patch:
+                patch.setenv("MAGPIE_NODE", f"unix:{data}/api.sock")
+                patch.setenv("XDG_CACHE_HOME", f"{folder}/cache")
+                yield data
+        finally:
+            daemon.terminate()
+            daemon.wait()
+            subprocess.run(["daemon", "purge", "--data-dir", data], check=False)
+            shutil.rmtree(folder)
+
+
+@pytest.fixture
+def project(node, tmp_path, monkeypatch):
+    folder = tmp_path / "my project"
+    folder.mkdir()
+    monkeypatch.chdir(folder)
+    return folder
+
+
+@pytest.fixture
+def client(project):
+    return magpie.Client()
+
+
+@pytest.fixture
+def label(request):
+    return f"test={request.node.originalname[-50:]}"
+
+
+@pytest.fixture
+def cluster(project, label):
+    executor = magpie.Executor(label=label, grace=0)
+    yield executor
+    executor.shutdown(cancel_futures=True)
+
+
+@pytest.fixture
+def until():
+    def wait(condition):
+        # The limit only bounds a failing test.
+        deadline = time.monotonic() + 120
+        while not (value := condition()):
+            assert time.monotonic() < deadline
+            time.sleep(0.05)
+        return value
+
+    return wait
