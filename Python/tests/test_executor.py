@@ -124,6 +124,7 @@ def test_an_exception_has_its_remote_traceback(cluster):
     assert next(results) == 1
     with pytest.raises(ZeroDivisionError) as raised:
         next(results)
+    assert "test_executor.py" in str(raised.value.__cause__)
     assert "in divide" in str(raised.value.__cause__)
 
 

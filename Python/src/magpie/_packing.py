@@ -2,11 +2,13 @@
 
 import hashlib
 import io
+import marshal
 import os
 import pickle
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
+from types import CodeType
 from typing import Any, NamedTuple
 
 import cloudpickle
@@ -87,7 +89,7 @@ class Packer:
     def _part(self, value: object) -> Reference:
         if id(value) not in self._parts:
             file = io.BytesIO()
-            pickler = cloudpickle.CloudPickler(file, protocol=5)
+            pickler = _Pickler(file, protocol=5)
             pickler.persistent_id = self._leaf
             pickler.dump(value)
             is_large = file.tell() >= LARGE_BYTES
@@ -110,6 +112,14 @@ class Packer:
         buffers: list[pickle.PickleBuffer] = []
         data = cloudpickle.dumps(value, protocol=5, buffer_callback=buffers.append)
         return self._store.link([memoryview(data), *(b.raw() for b in buffers)], self._folder)
+
+
+class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
+    def reducer_override(self, value: object) -> Any:
+        # Newer cloudpickles drop the name of a function's file, which a traceback should show.
+        if isinstance(value, CodeType):
+            return marshal.loads, (marshal.dumps(value),)
+        return super().reducer_override(value)
 
 
 def _is_large(value: Any) -> bool:
