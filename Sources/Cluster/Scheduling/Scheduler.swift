@@ -48,8 +48,6 @@ struct Scheduler: Sendable {
     private static let expiryWait: Duration = .seconds(30)
     /// How long a node waits for a canceled task to close before it asks again.
     private static let cancelRetryInterval: Duration = .seconds(5)
-    /// How often a node that keeps room checks that it still should.
-    private static let keptRoomInterval: Duration = .seconds(5)
     private static let absenceDelayMin: Duration = .seconds(10)
     private static let absenceDelayMax: Duration = .seconds(3_600)
 
@@ -66,7 +64,7 @@ struct Scheduler: Sendable {
     /// Which task may stop preemptible ones here.
     private var preemptor: Preemptor
     private var announcer = RoomAnnouncer()
-    private var nextKeptRoomCheck = Instant.zero
+    private var planner = RoomPlanner()
     /// A node's claims up to this token are void, because the lock expired its session.
     private var expiredUpTo: [NodeID: FencingToken] = [:]
     /// No task waits for a node's claims up to this token, because an operator forgot the node.
@@ -226,8 +224,14 @@ struct Scheduler: Sendable {
         }
         var round = Round(pass: pass, mayClaim: mayClaim)
         guard mayClaim else { return round }
-        reviewRoom(
-            in: pass, stuck: supervisor.stuckResources, arrays, table, membership, clock, at: now)
+        let passed = stealer.passedTasks(in: pass, at: now)
+        let mayGiveRoomAway = stealer.mayGiveRoomAway(in: pass)
+        if !passed.isEmpty || mayGiveRoomAway {
+            let keepers = RoomKeepers(
+                holders: holders, table: table, membership: membership,
+                stuck: supervisor.stuckResources, now: clock.time(at: now))
+            planner.review(passed, &stealer, keepers, arrays, at: now)
+        }
         guard supervisor.hasPreemptible, preemptor.mayLook(at: now) else { return round }
         let rules = preemptionRules(supervisor, table, at: clock.time(at: now))
         let waiter = preemptor.look(
@@ -446,35 +450,6 @@ struct Scheduler: Sendable {
         return AcquireRequest(
             task: record.id, birth: record.birth, restart: record.spec.restart,
             attemptsMax: record.spec.attemptsMax, onPartition: record.spec.onPartition)
-    }
-
-    /// Begins or ceases to keep room, and works out how long others may use it.
-    private mutating func reviewRoom(
-        in pass: Stealer.Pass, stuck: Resources, _ arrays: TaskArrays, _ table: TaskTable,
-        _ membership: Membership, _ clock: WallClock, at now: Instant
-    ) {
-        let passed = stealer.passedTasks(in: pass, at: now)
-        // Only a pass that could claim something can give room away.
-        guard !passed.isEmpty || stealer.kept != nil && pass.topPriority != nil else { return }
-        let keepers = RoomKeepers(
-            holders: holders, table: table, membership: membership, stuck: stuck,
-            now: clock.time(at: now))
-        let own = passed.first { passed in
-            arrays.candidate(passed.task, table).map { keepers.shouldJoin(for: passed, $0) } == true
-        }
-        if let own {
-            stealer.keepRoom(for: own)
-            nextKeptRoomCheck = now + Scheduler.keptRoomInterval
-        }
-        guard let record = stealer.favored.flatMap({ arrays.candidate($0, table) }),
-            let member = membership.member(node)
-        else { return }
-        if nextKeptRoomCheck <= now {
-            nextKeptRoomCheck = now + Scheduler.keptRoomInterval
-            guard keepers.mayStay(for: record) else { return stealer.giveUpRoom() }
-        }
-        let blocked = keepers.forecast(for: record, on: member)?.blockedTime ?? .zero
-        stealer.limitBackfill(to: now + blocked)
     }
 
     private func preemptionRules(

@@ -443,6 +443,15 @@ package struct Stealer: Sendable {
     /// The task for which the node keeps room until others have ended.
     package var favored: TaskID? { kept?.task }
 
+    /// Whether the node keeps room, and a pass has tasks that would fit into it.
+    ///
+    /// Inlined into `Scheduler`, this crashes the optimiser of Swift 6.3.
+    @inline(never)
+    func mayGiveRoomAway(in pass: Pass) -> Bool {
+        guard !pass.order.entries.isEmpty else { return false }
+        return kept != nil
+    }
+
     /// The tasks that this pass would overtake although they come first, the oldest of each size.
     ///
     /// None shortly after the last look. While room is kept, only those of a higher priority.
