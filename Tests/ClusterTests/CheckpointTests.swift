@@ -174,6 +174,21 @@ import Testing
         }
     }
 
+    @Test func `a preempted task goes on from its final checkpoint, and keeps its start`() throws {
+        let (cluster, attempt, _) = try running(nodes: 1) {
+            ($0.isPreemptible, $0.resources.cpuMillis, $0.attemptsMax) = (true, 1_000, 1)
+        }
+        var urgent = FileCluster.plain()
+        urgent.priority = 1
+        cluster.submit(2, urgent)
+        let stop = ContainerCommand.noteEnd(.preempted(for: FileCluster.task(2)))
+        cluster.run(for: .seconds(30)) { cluster[0].wasTold(attempt.id, stop) }
+        try cluster.exit(attempt, code: 0, .stored(tree(1)))
+        try cluster.finish(FileCluster.task(2))
+        #expect(cluster.restored(in: try cluster.successor(of: attempt)) == tree(1))
+        #expect(try cluster.start(of: attempt) == CheckpointStart(time: nil))
+    }
+
     @Test func `a task runs in slices of its timeout, each from the last one's end`() throws {
         let (cluster, first, other) = try running {
             ($0.timeout, $0.restart) = (.seconds(1), .onFailure(restartsMax: 2))

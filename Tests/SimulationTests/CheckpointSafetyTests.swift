@@ -20,7 +20,7 @@ import Testing
         Broken(
             mutation: .releasesBeforeCheckpointCopy, message: "before its checkpoint had a copy"),
         Broken(mutation: .trustsKilledPrograms, message: "half-written"),
-        Broken(mutation: .skipsCheckpointInquiry, faults: [.partition], message: "does not say so"),
+        Broken(mutation: .skipsCheckpointInquiry, faults: [.oneway], message: "does not say so"),
         Broken(mutation: .hidesCheckpointCaveat, faults: [.damage], message: "does not say so"),
     ])
     func `a broken rule about checkpoints is noticed within fifty seeds`(row: Broken) {

@@ -9,6 +9,8 @@ struct CheckpointWorkload {
     var random: SeededGenerator
     /// Whether the run has checkpoints.
     private(set) var isOn = false
+    /// The machine that gets no message of the task table for a while, so that a release can overtake them.
+    private var deaf: (machine: Int, until: Int64)?
 
     init(seed: UInt64) {
         random = SeededGenerator(seed: seed ^ 0x6368_6563_6B70_7421)
@@ -26,9 +28,22 @@ struct CheckpointWorkload {
         spec.files = spec.files ?? TaskFiles(inputs: nil)
         guard ["sleep", "stubborn"].contains(spec.command[0]) else { return }
         spec.command[1] = "\(0.5 + random.fraction() * 6)"
+        if spec.command.count == 2, random.happens(0.3) { spec.command[0] = "stubborn" }
         guard random.happens(0.4) else { return }
         spec.timeout = random.duration(upTo: .seconds(2)) + .seconds(1)
         if spec.restart == .onNodeLoss { spec.restart = .onFailure(restartsMax: 2) }
+    }
+
+    /// A task was granted: now and then another machine hears nothing of its attempt.
+    mutating func granted(to holder: Int, among count: Int, at now: Int64) {
+        guard count > 1, now >= deaf?.until ?? .min, random.happens(0.2) else { return }
+        let machine = (holder + 1 + random.index(below: count - 1)) % count
+        deaf = (machine, now + random.nanoseconds(.seconds(2), .seconds(8)))
+    }
+
+    /// Whether the task table's messages to a machine are lost.
+    func withholdsTable(from machine: Int, at now: Int64) -> Bool {
+        deaf.map { $0.machine == machine && now < $0.until } ?? false
     }
 
     /// Lets a task take the files of a parent with checkpoints however that ends.

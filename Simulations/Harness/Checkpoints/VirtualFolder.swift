@@ -16,7 +16,7 @@ struct VirtualFolder {
     }
 
     /// How long a save takes, in nanoseconds.
-    private static let saveTime: Int64 = 150_000_000
+    private static let saveTime: Int64 = 250_000_000
 
     /// The checkpoint that was put in place.
     let restored: Checkpoint?

@@ -9,6 +9,9 @@ extension World {
         guard checkpoints.isOn, job(owning: claim.task)?.spec.checkpoint != nil else { return }
         checkpointLedger.grants[claim] = now
         checkpointLedger.waitingSince[claim.task] = checkpointLedger.waitingSince[claim.task] ?? now
+        if isSafetyPhase, faults.has(.oneway) {
+            checkpoints.granted(to: machine.index, among: machines.count, at: now)
+        }
         // Without faults every copy succeeds, and only a release frees a task.
         guard faults.kinds.isEmpty, machines.count > 1,
             let newest = checkpointLedger.newest(of: claim.task, before: .max)?.checkpoint,
@@ -105,12 +108,20 @@ extension World {
                 !attempt.isReported
             else { continue }
             checkpointLedger.attempts[id]?.isReported = true
+            if row.started != nil, row.start == nil, attempt.life == machine.life {
+                checker.fail("\(machine.name) no longer says where \(id) began", at: now)
+            }
             checkFinal(of: id, attempt, status.checkpoint, on: machine)
         }
     }
 
-    /// A periodic checkpoint is on two disks when it is recorded, unless its node is alone.
+    /// A recorded checkpoint is whole, and a periodic one is on two disks unless its node is alone.
     private func checkRecord(_ checkpoint: Checkpoint, of task: TaskID, on machine: Machine) {
+        if case .checkpoint(_, _, isWhole: false)? = files.library.source(
+            of: checkpoint.tree.digest)
+        {
+            checker.fail("task \(task) has a half-written checkpoint on \(machine.name)", at: now)
+        }
         let id = ContainerID(task: task, token: checkpoint.token)
         guard checkpointLedger.attempts[id]?.machine == machine.index,
             checkpointLedger.record(

@@ -48,6 +48,11 @@ extension World {
     }
 
     func receive(_ packet: Packet, by machine: Machine, via channel: Channel) {
+        if isSafetyPhase, checkpoints.withholdsTable(from: machine.index, at: now),
+            PacketInspection.describe(packet.bytes, via: channel).hasPrefix("table")
+        {
+            return
+        }
         let source = place(packet.sender).address
         tell(machine, .received(packet.bytes, from: source, via: channel))
     }

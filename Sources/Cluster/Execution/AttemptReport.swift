@@ -168,7 +168,7 @@ struct AttemptReport {
         row.exit = exit
         row.reason = OutcomeReason(
             AttemptReason.joining(reason, note: allocation.note, exit: exit), outputs: outputs,
-            start: hasRun ? allocation.start : nil)
+            start: hasRun || allocation.started != nil ? allocation.start : nil)
         row.claimed = allocation.claimed
         row.started = allocation.started
         if phase.isTerminal {
