@@ -230,7 +230,7 @@ package struct WaitReport {
         let record = array?.requeuedChunk.flatMap(table.chunkRow) ?? record
         let room = RoomReport(
             record: record,
-            favored: scheduler.stealer.kept.map { (arrays.owner(of: $0.task), $0.level) },
+            favored: scheduler.stealer.keptRoom.map { (arrays.owner(of: $0.task), $0.level) },
             holders: scheduler.holders, table: table, membership: membership,
             now: now.map(clock.wall.time))
         return PlacementReport(

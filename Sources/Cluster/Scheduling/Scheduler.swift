@@ -225,8 +225,8 @@ struct Scheduler: Sendable {
         var round = Round(pass: pass, mayClaim: mayClaim)
         guard mayClaim else { return round }
         let passed = stealer.passedTasks(in: pass, at: now)
-        let mayGiveRoomAway = stealer.mayGiveRoomAway(in: pass)
-        if !passed.isEmpty || mayGiveRoomAway {
+        // Only a pass that could claim something can give room away.
+        if !passed.isEmpty || stealer.favored != nil && pass.topPriority != nil {
             let keepers = RoomKeepers(
                 holders: holders, table: table, membership: membership,
                 stuck: supervisor.stuckResources, now: clock.time(at: now))
@@ -252,7 +252,7 @@ struct Scheduler: Sendable {
         _ round: inout Round, _ arrays: TaskArrays, _ table: TaskTable, _ membership: Membership,
         _ inputs: LocalInputs, at now: Instant
     ) -> LockEvent? {
-        let backfill = stealer.kept.map {
+        let backfill = stealer.keptRoom.map {
             Backfill(kept: $0, shares: holders.shares, inputs: inputs, table: table, now: now)
         }
         let admitsAll = mutation.isOn(.givesKeptRoomAway)

@@ -38,7 +38,7 @@ package struct Stealer: Sendable {
     /// How many such rests there were since it last made one.
     private var restCount = 0
     /// What it keeps free for a task that does not fit yet.
-    private(set) var kept: KeptRoom?
+    private var kept: KeptRoom?
     /// When it looks again for a task that needs that.
     private var nextLook = Instant.zero
     /// When the first wait or rest that is not over ends, as far as the last pass has seen.
@@ -440,17 +440,14 @@ package struct Stealer: Sendable {
     /// Whether there is room for one more task that asks for so much.
     package func hasRoom(for resources: Resources) -> Bool { resources.fits(within: room) }
 
-    /// The task for which the node keeps room until others have ended.
-    package var favored: TaskID? { kept?.task }
-
-    /// Whether the node keeps room, and a pass has tasks that would fit into it.
+    /// The room that the node keeps until others have ended.
     ///
-    /// Inlined into `Scheduler`, this crashes the optimiser of Swift 6.3.
+    /// Inlined into other types, reading it crashes the optimiser of Swift 6.3.
     @inline(never)
-    func mayGiveRoomAway(in pass: Pass) -> Bool {
-        guard !pass.order.entries.isEmpty else { return false }
-        return kept != nil
-    }
+    var keptRoom: KeptRoom? { kept }
+
+    /// The task that it is for.
+    package var favored: TaskID? { keptRoom?.task }
 
     /// The tasks that this pass would overtake although they come first, the oldest of each size.
     ///

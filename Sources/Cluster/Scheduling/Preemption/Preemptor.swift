@@ -92,7 +92,7 @@ struct Preemptor: Sendable {
             .sorted { ($1.key.priority, $0.share, $0.line) < ($0.key.priority, $1.share, $1.line) }
         for (line, key, share) in lines.prefix(Preemptor.linesMax) {
             // Behind the task that room is kept for, nothing may take what is freed.
-            let kept = rules.stealer.kept.flatMap {
+            let kept = rules.stealer.keptRoom.flatMap {
                 $0.isOutranked(byPriority: key.priority, share: share, shares) ? nil : $0
             }
             guard kept == nil || kept?.key == key else { continue }
