@@ -81,7 +81,7 @@ package enum OutboundNetwork {
         defer { close(ready) }
         _ = Spawner.wait(for: parent)
         var answer = BoundedReader(ready, within: startTimeMax)
-        guard answer.drain() != .ended([UInt8(ascii: "1")]) else { return }
+        guard !answer.hearsAnything() else { return }
         let output = Files.text(logPath)?.split(separator: "\n").suffix(3).joined(separator: "; ")
         throw RunnerError("\(program) did not start: \(output ?? "")")
     }

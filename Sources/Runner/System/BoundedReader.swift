@@ -32,6 +32,12 @@ struct BoundedReader {
     /// Reads up to the first line's end, or the end.
     mutating func line() -> Outcome { read(stepSizeBytes: 1, until: UInt8(ascii: "\n")) }
 
+    /// Whether anything is written before the other end is closed, or the time is up.
+    mutating func hearsAnything() -> Bool {
+        var byte: UInt8 = 0
+        return waitForInput() && Glibc.read(descriptor, &byte, 1) == 1
+    }
+
     private mutating func read(stepSizeBytes: Int, until end: UInt8?) -> Outcome {
         var buffer = [UInt8](repeating: 0, count: stepSizeBytes)
         while bytes.count < BoundedReader.sizeBytesMax, waitForInput() {
