@@ -99,6 +99,50 @@ extension MemberMapView {
     }
 }
 
+/// The reply to `GET /v1/tasks/{id}/history` and `GET /v1/nodes/{id}/history`.
+struct UseHistoryView: Encodable {
+    /// What one node has measured.
+    struct Series: Encodable {
+        let node: String
+        let attempt: Int?
+        var intervalSeconds: Int?
+        var samples: [Sample] = []
+        /// Why the node has not said.
+        var unavailable: String?
+
+        enum CodingKeys: String, CodingKey {
+            case node, attempt, samples, unavailable
+            case intervalSeconds = "interval_seconds"
+        }
+    }
+
+    struct Sample: Encodable {
+        let time: Int64
+        let cpus: Double
+        let memory: UInt64
+
+        enum CodingKeys: String, CodingKey {
+            case cpus, memory
+            case time = "time_ms"
+        }
+
+        init(_ sample: TimeSeries<Resources>.Sample) {
+            let amount = AmountView(sample.value)
+            (time, cpus, memory) = (sample.time.milliseconds, amount.cpus, amount.memory)
+        }
+    }
+
+    let now = NodeDriver.wallTime.milliseconds
+    let series: [Series]
+    /// How many earlier attempts are left out.
+    let omitted: Int
+
+    enum CodingKeys: String, CodingKey {
+        case series, omitted
+        case now = "now_ms"
+    }
+}
+
 /// The reply to `GET /v1/trees/{id}/entries`: part of one folder.
 struct FolderView: Encodable {
     struct Entry: Encodable {
