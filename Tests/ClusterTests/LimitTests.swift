@@ -1,4 +1,3 @@
-import Cron
 import Model
 import Testing
 
@@ -181,12 +180,9 @@ import Testing
         #expect(cluster.submit(2, Self.spec())?.refusal == nil)
         let message = cluster.submit(3, Self.spec())?.refusal?.message
         #expect(message?.contains("alice over the limit of 4 unfinished tasks (4 now)") == true)
-        var schedule = Self.spec()
-        schedule.name = "yearly"
-        schedule.schedule = ScheduleSpec(cron: "0 0 1 1 *", zone: "UTC")
-        func add() -> NodeReply? {
-            cluster.reply(0, .schedule(.add(schedule, id: nil, ack: .copies(1), zone: .utc)))
-        }
+        var schedule = FileCluster.scheduled("0 0 1 1 *")
+        schedule.submitter = "alice"
+        func add() -> NodeReply? { cluster.add(schedule, as: FileCluster.task(9)) }
         #expect(add()?.refusal?.message.hasPrefix("the schedule would put") == true)
         var preemptible = Self.spec()
         preemptible.isPreemptible = true
