@@ -59,6 +59,8 @@ struct Allocation: Sendable {
     var usage: ResourceUsage?
     /// How long unpacking its parents' outputs may take.
     var importTime = Duration.zero
+    /// The longest grace period of the tasks that are preempted for it.
+    var victimGrace = Duration.zero
     /// Its choice among the task's checkpoints, once the members have been asked.
     var resumption: Resumption?
     /// Where it began, once its container exists, if the task has checkpoints.
@@ -79,6 +81,29 @@ struct Allocation: Sendable {
     var isHandedBack: Bool {
         endCause == .handedBack || endCause == .withdrawn || endCause?.preemptor != nil
             || (endCause == .drained || endCause == .displaced) && runsAgain(after: .loss)
+    }
+
+    /// Takes in what the runner tells about a container besides its steps.
+    mutating func learn(_ event: ContainerEvent) {
+        switch event {
+        case .noted(let text): note = AttemptReason.joining(note, note: text, exit: nil)
+        case .killed(let cause): endCause = endCause ?? cause
+        case .used(let used): usage = used
+        case .stopped(let time): ended = time
+        case .created, .started, .exited, .failed, .vanished, .declined: break
+        }
+    }
+
+    /// The program has started: it gets the signals that waited, its row and its timers.
+    mutating func run(_ context: ExecutionContext) -> [Action] {
+        var actions: [Action] = signals.map { .container(id, .signal($0)) }
+        (phase, started, signals) = (.running, context.wallTime, [])
+        actions += AttemptReport(self, context).row(.running)
+        actions += StageTimes.started(self, context) + checkpointing
+        if let timeout = spec.timeout {
+            actions.append(.timer(.supervisor(.timedOut(id)), due: context.now + timeout))
+        }
+        return actions
     }
 
     /// Starts the periodic checkpoints, if the task has any.

@@ -12,17 +12,13 @@ struct ContainerSupervisor: Sendable {
     static let abortTimeMax: Duration = .seconds(10)
 
     private let mutation: NodeMutation?
-    /// How long a task waits for inputs that no node can get.
-    private let inputsWait: Duration
     private var allocations: [ContainerID: Allocation] = [:]
     /// Allocations that were given up during creation.
     ///
     /// They keep their resources until the runner answers, so that nothing is claimed in their place.
     private var stuck: [ContainerID: Allocation] = [:]
     private var inherited: InheritedContainers
-    private var devices: DevicePool
-    private var waits = CreationWaits()
-    private var roomWaits = RoomWaits()
+    private var preparer: ContainerPreparer
     private var endings: AttemptEndings
     private var reaper = ContainerReaper()
 
@@ -30,8 +26,7 @@ struct ContainerSupervisor: Sendable {
         let timing = BlobTiming(profile: configuration.profile)
         inherited = InheritedContainers(containers)
         mutation = configuration.mutation
-        devices = DevicePool(configuration.devices, inheriting: containers, mutation: mutation)
-        inputsWait = timing.inputsWait
+        preparer = ContainerPreparer(inheriting: containers, configuration)
         endings = AttemptEndings(timing: timing, mutation: mutation)
     }
 
@@ -43,7 +38,7 @@ struct ContainerSupervisor: Sendable {
     ) -> [Action] {
         switch command {
         case .run(let claim): run(claim, context, table)
-        case .resume(let id, let hearing): resume(id, hearing, context, table)
+        case .resume(let id, let hearing): prepare(id) { $0.resume(&$1, hearing, context, table) }
         case .end(let id, let cause): end(id, because: cause, context, table)
         case .forfeit(let id): endings.forfeit(id, table) ?? forfeit(id, context, table)
         case .signal(let id, let signal): send(signal, to: id)
@@ -67,17 +62,11 @@ struct ContainerSupervisor: Sendable {
         guard let allocation = live(id) else { return cleanUp(id, after: event) }
         switch event {
         case .created:
-            allocations[id]?.isCreated = true
-            return [.scheduler(.containerCreated)] + created(id, context, table)
+            return [.scheduler(.containerCreated)] + prepare(id) { $0.created(&$1, context) }
+                + [.supervisor(.startIfReady(id.task))]
         case .started: return started(allocation, context, table)
-        case .noted(let text):
-            allocations[id]?.note = AttemptReason.joining(allocation.note, note: text, exit: nil)
-        case .killed(let cause):
-            if !mutation.isOn(.failsDisplacedTasks) {
-                allocations[id]?.endCause = allocation.endCause ?? cause
-            }
-        case .used(let usage): allocations[id]?.usage = usage
-        case .stopped(let time): allocations[id]?.ended = time
+        case .killed where mutation.isOn(.failsDisplacedTasks): break
+        case .noted, .killed, .used, .stopped: allocations[id]?.learn(event)
         case .exited(let status): return exited(allocation, status, failure: nil, context, table)
         case .failed(let failure):
             let status = ExitStatus(code: failure.code)
@@ -99,7 +88,7 @@ struct ContainerSupervisor: Sendable {
         switch timer {
         case .graceEnded(let id): live(id) == nil ? [] : [.container(id, .kill)]
         case .creationOverdue(let id): creationOverdue(id, context, table, membership)
-        case .roomOverdue(let id): roomOverdue(id, context, table, membership)
+        case .roomOverdue(let id): prepare(id) { $0.roomOverdue(&$1, context, table, membership) }
         case .timedOut(let id): end(id, because: .timedOut, context, table)
         case .storeOverdue(let id): endings.storeOverdue(id, context)
         case .copyOverdue(let id): endings.endCopyWait(id)
@@ -108,17 +97,18 @@ struct ContainerSupervisor: Sendable {
 
     /// Creates the containers that waited only for this image or tree.
     mutating func arrived(_ root: BlobRoot, _ stored: TreeRetention, at now: Instant) -> [Action] {
-        let (ready, requests) = waits.arrived(root, stored)
-        return ready.flatMap { create($0, at: now) } + requests
+        let (ready, requests) = preparer.arrived(root, stored)
+        return ready.flatMap { id in prepare(id) { .goesOn($0.create(&$1, at: now)) } } + requests
     }
 
     /// Ends the waits for an image that can't be fetched; returns the containers that waited.
-    mutating func imageFailed(_ image: ImageDigest) -> [ContainerID] { waits.failed(.image(image)) }
+    mutating func imageFailed(_ image: ImageDigest) -> [ContainerID] {
+        preparer.failed(.image(image))
+    }
 
     /// Takes a new offer; ends the waits of containers whose devices it may void, and returns them.
     mutating func devicesChanged(_ offer: DeviceOffer) -> [ContainerID] {
-        devices.replace(with: offer)
-        return claims { !$0.spec.resources.counts.isEmpty }.filter { waits.remove($0) }
+        preparer.devicesChanged(offer, users: claims { !$0.spec.resources.counts.isEmpty })
     }
 
     /// Releases the claims whose inputs can't be fetched, and fails tasks that have waited too long.
@@ -126,26 +116,13 @@ struct ContainerSupervisor: Sendable {
         _ tree: BlobDigest, cause: String, _ context: ExecutionContext, _ table: TaskTable,
         _ membership: Membership
     ) -> [Action] {
-        waits.failed(.tree(tree)).flatMap { id -> [Action] in
-            guard let allocation = live(id) else { return [] }
-            let cause = MissingInputs.cause(cause, of: tree, in: allocation.spec)
-            let waited = MissingInputs.timeWaited(before: id.token, of: table.record(id.task))
-            if waited >= inputsWait, tree == allocation.resumption?.checkpoint?.tree.digest {
-                return fallBack(id, cause: cause, context)
-            }
-            let released = markEnded(allocation)
-            guard waited >= inputsWait else {
-                let reason = MissingInputs.text(cause)
-                return [released]
-                    + vanished(allocation, reason, pausesNode: false, context, table, membership)
-            }
-            let reason = MissingInputs.finalText(cause, after: waited)
-            return [released] + AttemptReport(allocation, context).cannotRun(reason: reason).actions
+        preparer.failed(.tree(tree)).flatMap { id in
+            prepare(id) { $0.lacks(tree, cause: cause, &$1, context, table, membership) }
         }
     }
 
     /// A container's resources are free: those that wait for preempted ones look again.
-    func roomFreed() -> [Action] { roomWaits.waiting.map { .supervisor(.createIfRoom($0)) } }
+    func roomFreed() -> [Action] { preparer.room.waiting.map { .supervisor(.createIfRoom($0)) } }
 
     /// This node's changes to a task are on disk: its exited containers can go.
     mutating func taskStored(_ task: TaskID, _ table: TaskTable) -> [Action] {
@@ -191,11 +168,11 @@ struct ContainerSupervisor: Sendable {
     }
 
     /// Whether any container may be stopped for another task.
-    var hasPreemptible: Bool { !roomWaits.stoppable.isEmpty }
+    var hasPreemptible: Bool { !preparer.room.stoppable.isEmpty }
 
     /// Those containers, and those that are being preempted already.
     var preemptible: [Allocation] {
-        roomWaits.stoppable.sorted().compactMap(live)
+        preparer.room.stoppable.sorted().compactMap(live)
             .filter { $0.endCause == nil || $0.endCause?.preemptor != nil }
     }
 
@@ -231,96 +208,30 @@ struct ContainerSupervisor: Sendable {
         var allocation = Allocation(
             claim: claim, claimed: context.wallTime, pressureReports: context.pressureReports,
             phase: .creating)
-        do {
-            allocation.take(try ParentOutputs(for: claim.spec, table, mutation: mutation))
-        } catch {
-            let report = AttemptReport(allocation, context)
-            return [add(allocation), markEnded(allocation)] + report.lacks(error).actions
-        }
-        // The victims' devices pass on once they have ended.
-        guard
-            !claim.preemptions.isEmpty || devices.assign(claim.spec.resources.counts, to: claim.id)
-        else {
-            let ending = AttemptReport(allocation, context)
-                .neverRan(reason: AttemptReason.devicesInUse, backoff: RestartBackoff.delayMin)
-            return [add(allocation), markEnded(allocation)] + ending.actions
-        }
-        let waited = StageTimes.queued(allocation, table)
-        let actions = [add(allocation)] + waited + AttemptReport(allocation, context).row(.claimed)
-        guard claim.spec.checkpoint != nil else { return actions + prepare(claim.id, context) }
-        waits.hold(claim.id)
-        return actions + [
-            claim.isFirstRun
-                ? .supervisor(.resume(claim.id, .init())) : .checkpoints(.inquire(claim.id))
-        ]
-    }
-
-    private mutating func resume(
-        _ id: ContainerID, _ hearing: CheckpointInquiries.Hearing, _ context: ExecutionContext,
-        _ table: TaskTable
-    ) -> [Action] {
-        guard let claim = live(id)?.claim, waits.remove(id) else { return [] }
-        if let record = table.record(id.task) {
-            allocations[id]?.take(Resumption(for: claim, record, hearing))
-        }
-        return prepare(id, context)
-    }
-
-    /// Goes on with an older checkpoint, or none: the chosen one can't be fetched.
-    private mutating func fallBack(_ id: ContainerID, cause: String, _ context: ExecutionContext)
-        -> [Action]
-    {
-        guard var resumption = allocations[id]?.resumption else { return [] }
-        resumption.fallBack()
-        allocations[id]?.take(resumption)
-        let next = resumption.checkpoint.map { "trying that of \($0.time)" } ?? "starting over"
-        return [.notice(.warning, "task \(id.task): could not fetch \(cause); \(next)")]
-            + prepare(id, context)
-    }
-
-    /// Asks for what a container lacks, or else creates it.
-    private mutating func prepare(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
-        guard let spec = allocations[id]?.spec else { return [] }
-        let requests = waits.add(id, for: spec, context.storedTrees)
-        return requests.isEmpty ? create(id, at: context.now) : requests
+        let graces = claim.preemptions.compactMap { live($0.victim)?.spec.grace }
+        allocation.victimGrace = graces.max() ?? .zero
+        return [add(allocation)] + prepare(claim.id) { $0.begin(&$1, context, table) }
     }
 
     /// Stores an allocation; its resources stay reserved until its program has ended.
     private mutating func add(_ allocation: Allocation) -> Action {
         allocations[allocation.id] = allocation
-        if allocation.spec.isPreemptible || mutation.isOn(.preemptsAnyTask) {
-            roomWaits.admit(allocation.id)
-        }
+        preparer.admit(allocation)
         return .scheduler(.reserved(allocation.spec.resources))
     }
 
-    private mutating func create(_ id: ContainerID, at now: Instant) -> [Action] {
-        guard let allocation = allocations[id] else { return [] }
-        // Only now, so that nothing is stopped for a task whose inputs can't be fetched.
-        guard allocation.claim.preemptions.isEmpty else {
-            allocations[id]?.claim.preemptions = []
-            let victims = allocation.claim.preemptions.compactMap { live($0.victim) }
-            return roomWaits.begin(allocation.claim, victims: victims, at: now)
-        }
-        allocations[id]?.isCreateRequested = true
-        return [
-            .timer(.supervisor(.creationOverdue(id)), due: now + allocation.creationTimeMax),
-            .container(id, .create(allocation.spec, devices: devices.devices(of: id))),
-        ]
-    }
-
-    /// The row says where the attempt begins before its program starts: the daemon may not outlive that.
-    private mutating func created(
-        _ id: ContainerID, _ context: ExecutionContext, _ table: TaskTable
+    /// Lends a live allocation to the preparer for one step.
+    private mutating func prepare(
+        _ id: ContainerID,
+        _ step: (inout ContainerPreparer, inout Allocation) -> ContainerPreparer.Result
     ) -> [Action] {
-        guard var allocation = allocations[id], let resumption = allocation.resumption else {
-            return startIfReady(id.task, context, table)
-        }
-        allocation.start = resumption.start
-        if mutation.isOn(.hidesCheckpointCaveat) { allocation.start?.caveat = nil }
+        guard var allocation = live(id) else { return [] }
+        let result = step(&preparer, &allocation)
         allocations[id] = allocation
-        return AttemptReport(allocation, context).row(.starting)
-            + [.supervisor(.startIfReady(id.task))]
+        switch result {
+        case .goesOn(let actions): return actions
+        case .ends(let actions): return [markEnded(allocation)] + actions
+        }
     }
 
     /// Starts a created container once the disk has stored, or refused, its attempt.
@@ -351,18 +262,9 @@ struct ContainerSupervisor: Sendable {
     private mutating func started(
         _ starting: Allocation, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
-        let id = starting.id
         var allocation = starting
-        allocation.phase = .running
-        allocation.started = context.wallTime
-        allocation.signals = []
-        allocations[id] = allocation
-        var actions: [Action] = starting.signals.map { .container(id, .signal($0)) }
-        actions += AttemptReport(allocation, context).row(.running)
-        actions += StageTimes.started(allocation, context) + allocation.checkpointing
-        if let timeout = allocation.spec.timeout {
-            actions.append(.timer(.supervisor(.timedOut(id)), due: context.now + timeout))
-        }
+        let actions = allocation.run(context)
+        allocations[allocation.id] = allocation
         return actions + stopIfDecided(allocation, context, table)
     }
 
@@ -386,28 +288,11 @@ struct ContainerSupervisor: Sendable {
     }
 
     private mutating func createIfRoom(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
-        guard let victims = roomWaits.victims(of: id), let allocation = live(id),
+        guard let victims = preparer.room.victims(of: id),
             victims.allSatisfy({ live($0) == nil && stuck[$0] == nil })
                 || mutation.isOn(.startsBesideVictims)
         else { return [] }
-        roomWaits.endWait(of: id)
-        guard devices.assign(allocation.spec.resources.counts, to: id) else {
-            let ending = AttemptReport(allocation, context)
-                .neverRan(reason: AttemptReason.devicesInUse, backoff: RestartBackoff.delayMin)
-            return [markEnded(allocation)] + ending.actions
-        }
-        return create(id, at: context.now)
-    }
-
-    /// A victim hangs, perhaps on a network volume: nothing waits for it again.
-    private mutating func roomOverdue(
-        _ id: ContainerID, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
-    ) -> [Action] {
-        guard let victims = roomWaits.victims(of: id), let allocation = live(id) else { return [] }
-        for victim in victims { roomWaits.forget(victim) }
-        let reason = AttemptReason.victimsLinger
-        return [.notice(.warning, "task \(id.task): \(reason)"), markEnded(allocation)]
-            + vanished(allocation, reason, pausesNode: false, context, table, membership)
+        return prepare(id) { $0.takeRoom(&$1, context) }
     }
 
     // MARK: Stopping
@@ -453,7 +338,7 @@ struct ContainerSupervisor: Sendable {
         _ allocation: Allocation, because cause: EndCause, _ context: ExecutionContext,
         _ table: TaskTable
     ) -> [Action] {
-        if waits.remove(allocation.id) || roomWaits.victims(of: allocation.id) != nil {
+        if preparer.abort(allocation.id) {
             let reason = AttemptReason.endedBeforeCreation
             return exited(allocation, ExitStatus(code: 125), failure: reason, context, table)
         }
@@ -493,7 +378,7 @@ struct ContainerSupervisor: Sendable {
         if allocation.isCreated { return end(id, because: .handedBack, context, table) }
         allocations[id]?.phase = .ended
         stuck[id] = allocation
-        roomWaits.forget(id)
+        preparer.forget(id, keepsDevices: true)
         var actions = allocation.spec.files == nil ? [] : kill(id, because: .forfeited)
         var reason = AttemptReason.endedDuringCreation
         if allocation.endCause == nil {
@@ -508,8 +393,7 @@ struct ContainerSupervisor: Sendable {
 
     private mutating func markEnded(_ allocation: Allocation) -> Action {
         allocations[allocation.id]?.phase = .ended
-        devices.release(allocation.id)
-        roomWaits.forget(allocation.id)
+        preparer.forget(allocation.id)
         return .scheduler(.released(allocation))
     }
 
@@ -533,21 +417,14 @@ struct ContainerSupervisor: Sendable {
         _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
         let id = allocation.id
-        let report = AttemptReport(allocation, context)
         if allocation.endCause == .forfeited { allocations[id] = nil }
         guard allocation.endCause == nil, allocation.phase == .creating else {
             return StageTimes.ended(allocation, context, table)
-                + report.vanished(reason: reason).actions
+                + AttemptReport(allocation, context).vanished(reason: reason).actions
         }
-        let backoff = RestartBackoff.delay(afterFailedCreation: id.token, of: table.record(id.task))
-        let actions = report.neverRan(reason: reason, backoff: backoff).actions
-        let hasFiles = allocation.spec.files != nil || allocation.spec.entries != nil
-        guard allocation.isCreateRequested || hasFiles else { return actions }
-        // A node that creates no containers stays the least loaded one, and would get the same
-        // task again after each backoff.
-        if Eligibility.anyPeerMayRun(allocation.spec, membership) {
-            allocations[id]?.yieldedUntil = context.now + backoff * 2 + RestartBackoff.delayMin
-        }
+        var allocation = allocation
+        let actions = allocation.giveUp(reason, context, table, membership)
+        allocations[id]?.yieldedUntil = allocation.yieldedUntil
         return pausesNode && allocation.isCreateRequested
             ? [.scheduler(.creationFailed(id.task, reason))] + actions : actions
     }
@@ -565,7 +442,7 @@ struct ContainerSupervisor: Sendable {
         case .created, .started: return kill(id, because: .forfeited)
         case .noted, .used, .stopped, .killed: return []
         case .exited, .failed, .vanished, .declined:
-            devices.release(id)
+            preparer.forget(id)
             var actions: [Action] = [.container(id, .remove)]
             if let late = stuck.removeValue(forKey: id) {
                 actions.append(.scheduler(.released(late)))

@@ -13,9 +13,8 @@ struct RoomWaits: Sendable {
     mutating func admit(_ id: ContainerID) { stoppable.insert(id) }
 
     /// Stops those of a claim's victims that are still alive, and starts its wait.
-    mutating func begin(_ claim: Claim, victims: [Allocation], at now: Instant) -> [Action] {
+    mutating func begin(_ claim: Claim, grace: Duration, at now: Instant) -> [Action] {
         waits[claim.id] = claim.preemptions.map(\.victim)
-        let grace = victims.map(\.spec.grace).max() ?? .zero
         return claim.preemptions.map { .supervisor(.preempt($0)) } + [
             .timer(.supervisor(.roomOverdue(claim.id)), due: now + grace + RoomWaits.margin),
             .supervisor(.createIfRoom(claim.id)),
