@@ -107,8 +107,9 @@ function attemptsPanel(task) {
     ["Run time", "short wide", runTime],
     [attempts.some(({ began }) => began) ? "Start and result" : "Result", "wrap", (attempt) => [
       attempt.began && beginning(attempt.began),
-      [attempt.exit_code !== null && `exit ${attempt.exit_code}`, attempt.reason].filter(Boolean).join(": "),
-      attempt.preempted_for && h("div", "its room went to ", taskLink(attempt.preempted_for)),
+      attempt.preempted_for
+        ? ["preempted for ", taskLink(attempt.preempted_for)]
+        : [attempt.exit_code !== null && `exit ${attempt.exit_code}`, attempt.reason].filter(Boolean).join(": "),
     ]],
   ], attempts.slice(-ROWS_MAX).reverse(), (attempt) => attempt.token));
 }

@@ -70,7 +70,7 @@ async function showsCheckpoints(page, { api, submit, reaches }) {
     const urgent = await submit("urgent", "true", whole);
     await page.shows("[aria-label=Attempts] tbody",
       /^2 running .* began at the checkpoint of [\d: -]+ 1 preempted .* began without a checkpoint/);
-    await page.shows("[aria-label=Attempts] tbody", `its room went to ${urgent.slice(-8)}`);
+    await page.shows("[aria-label=Attempts] tbody", `preempted for ${urgent.slice(-8)}`);
     await isSound(page);
     await page.go("timeline");
     await page.shows(".legend", "1 preempted");
