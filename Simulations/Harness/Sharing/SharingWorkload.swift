@@ -62,7 +62,9 @@ struct SharingWorkload {
         spec.command[1] = "\(seconds)"
         let quarters = [1, 2, 2, 2, 4][random.index(below: 5)] as UInt32
         spec.resources.cpuMillis = scenario.capacity.cpuMillis / 4 * quarters
-        if spec.timeout == nil, random.happens(0.5) { spec.timeout = .seconds(2 * seconds) }
+        if spec.timeout == nil, random.happens(0.5) {
+            spec.timeout = .seconds(1 + Int(2 * seconds))
+        }
     }
 
     /// Shortens the waits before a preemption to fit a run of seconds.

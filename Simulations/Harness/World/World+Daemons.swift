@@ -115,7 +115,7 @@ extension World {
         if spec.notBefore != nil || spec.scheduleRole != nil || spec.software != nil {
             return isRollingUpgrade
         }
-        if spec.checkpoint != nil { return isRollingUpgrade }
+        if spec.checkpoint != nil || spec.isPreemptible { return isRollingUpgrade }
         if spec.array != nil || !spec.dependencies.isEmpty { return isRollingUpgrade }
         return spec.files != nil && files.isRollingUpgrade
     }
