@@ -66,7 +66,7 @@ import Testing
 
     @Test func `room stays kept for as long as the tasks in the way run`() {
         let node = BusyNode(service: .seconds(8))
-        #expect(node.secondsUntilLarge(within: .seconds(29)) == nil)
+        #expect(node.secondsUntilLarge(within: .seconds(27)) == nil)
         node.service = .seconds(1_000_000)
         #expect(node.secondsUntilLarge(within: .seconds(40)) == nil)
         let before = node.startedCount

@@ -65,11 +65,12 @@ import Testing
 
     /// Other tasks keep starting, so that the victim ages past the priority that has stopped it.
     @Test func `ageing does not lift a victim above its preemptor`() throws {
-        let busy = try BusyCluster(1)
-        let victim = try busy.launch(cheap(cores: 3, priority: -1))
-        let winner = busy.submit(cheap(cores: 3, by: "ben"))
-        busy.submit(200) { _ in BusyCluster.task(seconds: 1, by: "cy", priority: 5) }
-        busy.run(for: 250)
+        let busy = try BusyCluster(2)
+        let victim = try busy.launch(
+            BusyCluster.task(cores: 4, priority: -1, isPreemptible: true, on: 0))
+        let winner = busy.submit(BusyCluster.task(cores: 4, by: "ben", isPreemptible: true, on: 0))
+        busy.submit(100) { _ in BusyCluster.task(cores: 4, seconds: 2, by: "cy", on: 1) }
+        busy.run(for: 200)
         let age = try busy.cluster.node(0) { node in
             node.scheduler.stealer.queue[victim].map {
                 node.scheduler.holders.shares.ageing.age(of: "ana", waitingSince: $0.since)

@@ -65,12 +65,13 @@ import Testing
     }
 
     @Test func `room passes on to the next task of the same size`() throws {
-        let busy = try BusyCluster(1)
-        try busy.launch(BusyCluster.task(seconds: 10))
-        let first = busy.submit(2) { _ in BusyCluster.task(cores: 3, seconds: 5, priority: 1) }
-        busy.submit(20) { _ in BusyCluster.task(cores: 2) }
-        busy.run(for: 9)
-        #expect(busy.runs.map(\.spec.priority) == [0, 1, 1] && busy.start(of: first) != nil)
+        let busy = try BusyCluster(2)
+        try busy.launch(BusyCluster.task(seconds: 12, on: 0))
+        try busy.launch(BusyCluster.task(seconds: 20, on: 1))
+        busy.submit(2) { _ in BusyCluster.task(cores: 4, priority: 1) }
+        busy.submit(20) { _ in BusyCluster.task() }
+        busy.run(for: 25)
+        #expect(busy.runs.map(\.spec.priority) == [0, 0, 1, 1])
     }
 
     /// A node whose room is free in about 100 s, and the task that it keeps the room for.

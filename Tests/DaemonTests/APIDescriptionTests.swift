@@ -55,6 +55,7 @@ import Testing
             attempt: 1, token: "t", node: "n", state: "lost", exitCode: nil, claimed: nil,
             started: nil, ended: nil, reason: "")
         attempt.began = AttemptStartView(checkpoint: "t", caveat: "c", message: "m")
+        attempt.preemptedFor = "t"
         #expect(try keys(attempt.began) == schema("AttemptStart"))
         #expect(try keys(attempt) == schema("Attempt"))
         var node = NodeView(

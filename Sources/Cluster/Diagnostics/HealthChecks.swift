@@ -158,7 +158,7 @@ struct HealthChecks {
         let holders = members.filter { member in
             guard member.state == .dead else { return false }
             let held = scheduler.holders.tasks(of: member.id).count { task in
-                table.record(task).map(scheduler.waitsForHolder) ?? false
+                table.record(task).map(scheduler.voids.waitsForHolder) ?? false
             }
             count += held
             return held > 0

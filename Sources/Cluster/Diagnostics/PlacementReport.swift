@@ -167,7 +167,7 @@ struct PlacementReport {
         if let arrayObstacle { return arrayObstacle }
         if state != .queued, let holder = record.latestAttempt?.node {
             if holder == member.id { return absentHolder ?? progress(on: holder) }
-            guard scheduler.isClaimVoid(record) else { return "another node has the task" }
+            guard scheduler.voids.isFreed(record) else { return "another node has the task" }
         }
         guard member.state == .alive else { return "the node \(member.state.predicate)" }
         let reasons = obstacles(on: member)

@@ -143,7 +143,7 @@ package struct WaitReport {
                     + "the task may run twice")
         }
         if let outage { return outage.prefixed(cause) }
-        if !record.isCancelRequested, scheduler.isClaimVoid(record) {
+        if !record.isCancelRequested, scheduler.voids.isFreed(record) {
             return WaitReason(.turn, cause + "the task waits for another node")
         }
         let future =

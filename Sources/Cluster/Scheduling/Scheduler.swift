@@ -61,21 +61,19 @@ struct Scheduler: Sendable {
     private(set) var stealer: Stealer
     /// Which node holds which task, according to the table.
     private(set) var holders = HolderIndex()
+    /// Which of those claims no longer count.
+    private(set) var voids = VoidClaims()
     /// Which task may stop preemptible ones here.
     private var preemptor: Preemptor
     private var announcer = RoomAnnouncer()
     private var planner = RoomPlanner()
-    /// A node's claims up to this token are void, because the lock expired its session.
-    private var expiredUpTo: [NodeID: FencingToken] = [:]
-    /// No task waits for a node's claims up to this token, because an operator forgot the node.
-    private var forgottenUpTo: [NodeID: FencingToken] = [:]
     /// When each claim that the lock has not answered yet was requested.
     private var requestTimes: [TaskID: Instant] = [:]
 
     init(node: NodeID, configuration: NodeConfiguration, restored: some Sequence<TaskRecord>) {
         self.node = node
         mutation = configuration.mutation
-        preemptor = Preemptor(timing: configuration.preemption)
+        preemptor = Preemptor(timing: configuration.preemption, mutation: mutation)
         eligibility = Eligibility(configuration)
         systemFiles = SystemFiles(takesTasks: configuration.takesTasks, restored: restored)
         stealer = Stealer(policy: configuration.policy, capacity: configuration.capacity)
@@ -191,8 +189,7 @@ struct Scheduler: Sendable {
     mutating func sessionExpired(
         of holder: NodeID, upTo token: FencingToken, _ membership: Membership
     ) -> [Action] {
-        guard !isExpired(token, of: holder), membership.member(holder) != nil else { return [] }
-        expiredUpTo[holder] = token
+        guard membership.member(holder) != nil, voids.expire(holder, upTo: token) else { return [] }
         return requeueTasks(of: holder)
     }
 
@@ -200,9 +197,7 @@ struct Scheduler: Sendable {
     mutating func forgotten(
         _ holder: NodeID, upTo token: FencingToken, _ membership: Membership
     ) -> [Action] {
-        guard forgottenUpTo[holder] ?? .zero < token, membership.member(holder) != nil
-        else { return [] }
-        forgottenUpTo[holder] = token
+        guard membership.member(holder) != nil, voids.forget(holder, upTo: token) else { return [] }
         return requeueTasks(of: holder)
     }
 
@@ -229,11 +224,14 @@ struct Scheduler: Sendable {
         if !passed.isEmpty || stealer.favored != nil && pass.topPriority != nil {
             let keepers = RoomKeepers(
                 holders: holders, table: table, membership: membership,
-                stuck: supervisor.stuckResources, now: clock.time(at: now))
+                stuck: supervisor.stuckResources,
+                ended: Set(supervisor.claims { $0.phase == .ended }.map(\.task)),
+                now: clock.time(at: now))
             planner.review(passed, &stealer, keepers, arrays, at: now)
         }
         guard supervisor.hasPreemptible, preemptor.mayLook(at: now) else { return round }
-        let rules = preemptionRules(supervisor, table, at: clock.time(at: now))
+        let rules = preemptor.rules(
+            supervisor.preemptible, stealer, holders, table, at: clock.time(at: now))
         let waiter = preemptor.look(
             rules, priorityMin: pass.topPriority ?? .min, overdueAfter: pass.overdueAfter, arrays,
             membership, at: now)
@@ -328,7 +326,7 @@ struct Scheduler: Sendable {
         var hasRoom = reserved == spec.resources || stealer.hasRoom(for: spec.resources)
         if let request {
             // Tasks may have ended meanwhile, and shares may have changed.
-            let victims = preemptionRules(supervisor, table, at: now)
+            let victims = preemptor.rules(supervisor.preemptible, stealer, holders, table, at: now)
                 .victims(for: request.waiter, request.key, byShare: request.byShare)
             hasRoom = victims != nil
             claim.preemptions = (victims ?? []).map {
@@ -392,22 +390,6 @@ struct Scheduler: Sendable {
             + (systemFiles.missing(for: spec) ?? []).map(Ineligibility.missingFile)
     }
 
-    /// Whether the lock has freed a task that the table still shows as held.
-    func isClaimVoid(_ record: TaskRecord) -> Bool {
-        guard let attempt = record.latestAttempt, record.spec.onPartition == .rerun else {
-            return false
-        }
-        return isExpired(attempt.token, of: attempt.node)
-    }
-
-    /// Whether a task waits for the node of its newest attempt, however long that is away.
-    func waitsForHolder(_ record: TaskRecord) -> Bool {
-        guard record.spec.onPartition == .wait, let attempt = record.latestAttempt else {
-            return false
-        }
-        return attempt.token > forgottenUpTo[attempt.node] ?? .zero
-    }
-
     /// How long not to ask for a task that waits for its absent holder; zero for any other task.
     func absenceDelay(
         of record: TaskRecord, heldBy holder: NodeID, _ token: FencingToken,
@@ -415,8 +397,8 @@ struct Scheduler: Sendable {
     ) -> Duration {
         guard record.spec.onPartition == .wait else { return .zero }
         let state = membership.member(holder)?.state
-        guard state != .evicted, token > forgottenUpTo[holder] ?? .zero,
-            isExpired(token, of: holder) || state?.isInReach != true
+        guard state != .evicted, !voids.isForgotten(token, of: holder),
+            voids.isExpired(token, of: holder) || state?.isInReach != true
         else { return .zero }
         return Scheduler.absenceDelay(atPlace: stealer.ring.place(for: record.id))
     }
@@ -438,7 +420,7 @@ struct Scheduler: Sendable {
         // The holder reported an end but has not closed the task; somebody must.
         if record.state.isTerminal { return true }
         if attempt.node == node || isBeingStored(record, membership) { return false }
-        if let token = expiredUpTo[attempt.node], attempt.token <= token { return true }
+        if voids.isExpired(attempt.token, of: attempt.node) { return true }
         return !membership.isReachable(attempt.node)
     }
 
@@ -450,17 +432,6 @@ struct Scheduler: Sendable {
         return AcquireRequest(
             task: record.id, birth: record.birth, restart: record.spec.restart,
             attemptsMax: record.spec.attemptsMax, onPartition: record.spec.onPartition)
-    }
-
-    private func preemptionRules(
-        _ supervisor: ContainerSupervisor, _ table: TaskTable, at now: WallTime
-    ) -> PreemptionRules {
-        let running = supervisor.preemptible.map { allocation in
-            Victim(allocation, overuse: stealer.overuse(of: allocation.id), at: now)
-        }
-        return PreemptionRules(
-            running: running, borrowers: preemptor.borrowers, stealer: stealer, holders: holders,
-            table: table, runTimeMin: preemptor.timing.runTimeMin, mutation: mutation)
     }
 
     /// Whether the program has exited on a reachable peer, which will report that even without a lease.
@@ -481,7 +452,7 @@ struct Scheduler: Sendable {
         if record.state != .queued, let attempt = record.latestAttempt {
             if !record.state.isTerminal, stealer.lag(for: task) >= 1,
                 membership.member(attempt.node)?.state == .dead,
-                !isExpired(attempt.token, of: attempt.node)
+                !voids.isExpired(attempt.token, of: attempt.node)
             {
                 stealer.postpone(task, until: now + Scheduler.expiryWait)
             }
@@ -506,10 +477,6 @@ struct Scheduler: Sendable {
 
     private func closeDelay(of task: TaskID) -> Duration {
         Scheduler.closeWait * (1 + Int(stealer.lag(for: task)))
-    }
-
-    private func isExpired(_ token: FencingToken, of holder: NodeID) -> Bool {
-        token <= expiredUpTo[holder] ?? .zero
     }
 
     /// Offers a node's tasks afresh, without the delays that they had.

@@ -10,33 +10,16 @@ package struct Stealer: Sendable {
 
     /// How long the node waits before it asks.
     private let policy: StealPolicy
-    /// What it gives to tasks.
-    private var capacity: Resources
-    /// What the machine has left beside all bookkeeping, as its driver said last.
-    package private(set) var pressure: MachinePressure?
-    /// For each of the last reports of it, the memory that the machine had for tasks: what was
-    /// available, and what they had reserved.
-    private var memoryForTasks: [UInt64] = []
-    /// How many reports there were.
-    package private(set) var reportCount = 0
-    /// The memory that was reserved since the last one and is not free again, in bytes.
-    private var newlyReservedBytes: UInt64 = 0
+    /// What it has left for tasks.
+    private var free: FreeResources
     /// Where the node stands among those who could take tasks.
     package var ring: CandidateRing
     /// The tasks that it could claim.
     private(set) var queue = QueueLines()
     /// The line at which the next pass begins: `LineOrder.nextStart`.
     private var firstLine = 0
-    /// What its tasks reserve, and those that the lock was asked for.
-    private var reserved = HolderIndex.Usage()
-    /// What its tasks use beyond that.
-    private var overuse = Overuse()
     /// Tasks that the lock was asked for, what they reserve, and how many reports there were by then.
     private var asked: [TaskID: (resources: Resources, reports: Int)] = [:]
-    /// Until when the node takes no tasks, since it could not make a container.
-    private var restEnd: Instant?
-    /// How many such rests there were since it last made one.
-    private var restCount = 0
     /// What it keeps free for a task that does not fit yet.
     private var kept: KeptRoom?
     /// When it looks again for a task that needs that.
@@ -61,12 +44,12 @@ package struct Stealer: Sendable {
         policy: StealPolicy, capacity: Resources, ring: CandidateRing = CandidateRing()
     ) {
         self.policy = policy
-        self.capacity = capacity
+        free = FreeResources(capacity: capacity)
         self.ring = ring
     }
 
     /// Gives tasks another capacity from now on.
-    mutating func resize(to capacity: Resources) { self.capacity = capacity }
+    mutating func resize(to capacity: Resources) { free.capacity = capacity }
 
     /// Sets what limits leave to each submitter; each pass needs that afresh.
     mutating func limit(to allowances: LimitAllowances) { queue.limit(to: allowances) }
@@ -199,9 +182,9 @@ package struct Stealer: Sendable {
         nextPass = nil
         guard mayAsk, asked.isEmpty, queue.count > 0 else { return nil }
         nextPass = queue.endRests(at: now)
-        if let end = restEnd, end <= now { restEnd = nil }
-        nextPass.bringForward(to: restEnd)
-        if let kept, !kept.resources.fits(within: room(beside: .zero)) { self.kept = nil }
+        free.endRest(at: now)
+        nextPass.bringForward(to: free.restEnd)
+        if let kept, !kept.resources.fits(within: free.room(beside: .zero)) { self.kept = nil }
         if let kept, !queue.isWithinLimit(kept.task) { (self.kept, nextLook) = (nil, .zero) }
         let contention = Contention(policy, ring, shares, at: now)
         let order = LineOrder(&queue, from: firstLine, fitting: room, shares, contention, at: now)
@@ -209,7 +192,7 @@ package struct Stealer: Sendable {
         let hasLeftoverRoom =
             order.entries.contains { !$0.isOverdue }
             && queue.hasBlockedLine(
-                since: now - contention.overdueAfter, room: room, capacity: capacity)
+                since: now - contention.overdueAfter, room: room, capacity: free.capacity)
         return Pass(
             shares: shares, contention: contention, order: order, hasLeftoverRoom: hasLeftoverRoom)
     }
@@ -251,16 +234,16 @@ package struct Stealer: Sendable {
                 &queue, from: 0, fitting: room, pass.shares, pass.contention, at: now)
         }
         while let entry = pass.order.first {
-            var (free, isLending) = (room, false)
+            var (unkept, isLending) = (room, false)
             if let kept, !pass.order.outranks(entry, kept), !pass.named.contains(kept.task) {
                 if let favored = dueFavored(in: pass, at: now) { return Choice(favored) }
-                free = room.left(after: kept.resources)
+                unkept = room.left(after: kept.resources)
                 isLending = !kept.resources.fits(within: room)
             }
             // A backlog in another line shows that no node is idle, so the steal delay has nothing
             // to sort, and would only give this room to a task that should come later.
             let backlog = pass.order.entries.first { $0.isOverdue && $0.line != entry.line }
-            var found = best(in: entry.line, fitting: free, pass, backlog: backlog, at: now)
+            var found = best(in: entry.line, fitting: unkept, pass, backlog: backlog, at: now)
             let isBackfill = found == nil && isLending
             if isBackfill {
                 found = best(
@@ -395,47 +378,30 @@ package struct Stealer: Sendable {
     ) -> Duration {
         var generator = generator
         let offer = StealOffer(
-            load: (taken + resources).dominantShare(of: capacity), lag: lag,
-            taskCount: reserved.count, cores: Double(capacity.cpuMillis) / 1_000)
+            load: (free.taken + resources).dominantShare(of: free.capacity), lag: lag,
+            taskCount: free.reserved.count, cores: Double(free.capacity.cpuMillis) / 1_000)
         return policy.wait(for: offer, using: &generator)
     }
 
     // MARK: Room
 
-    /// What the node's tasks count for: each the larger of its reservation and its measured use.
-    private var taken: Resources { reserved.resources + overuse.total }
+    /// What the machine has left beside all bookkeeping, as its driver said last.
+    package var pressure: MachinePressure? { free.pressure }
+
+    /// How many such reports there were.
+    package var reportCount: Int { free.reportCount }
 
     /// Whether a task would fit if the running tasks used no more than they reserve.
     package func isBlockedByOveruse(_ resources: Resources) -> Bool {
-        (reserved.resources + resources).fits(within: capacity)
-            && !(taken + resources).fits(within: capacity)
+        (free.reserved.resources + resources).fits(within: free.capacity)
+            && !(free.taken + resources).fits(within: free.capacity)
     }
 
     /// What the node has left for one more task.
-    private var room: Resources { room(freeing: .zero) }
+    private var room: Resources { free.room() }
 
     /// What it would have left once tasks that take so much have ended.
-    func room(freeing freed: Resources) -> Resources {
-        var room = room(beside: taken.left(after: freed))
-        guard let pressure else { return room }
-        // What a task has given back it may not have used: the next report tells.
-        let available =
-            (Resources(cpuMillis: 0, memoryBytes: pressure.memoryAvailableBytes) + freed)
-            .memoryBytes
-        room.memoryBytes = min(
-            room.memoryBytes, available - min(available, newlyReservedBytes))
-        return room
-    }
-
-    /// What the node would have for one more task if others reserved so much.
-    private func room(beside taken: Resources) -> Resources {
-        var room = capacity.left(after: taken)
-        guard !isResting, pressure?.isDiskFull != true else { return .zero }
-        guard let forTasks = memoryForTasks.min() else { return room }
-        room.memoryBytes = min(
-            room.memoryBytes, forTasks - min(forTasks, taken.memoryBytes))
-        return room
-    }
+    func room(freeing freed: Resources) -> Resources { free.room(freeing: freed) }
 
     /// Whether there is room for one more task that asks for so much.
     package func hasRoom(for resources: Resources) -> Bool { resources.fits(within: room) }
@@ -459,7 +425,7 @@ package struct Stealer: Sendable {
         guard queue.keys.contains(where: { Int($0.priority) >= levelMin }) else { return [] }
         let passed = PassedTask.all(
             in: &queue, before: next, pass.order, priorityMin: levelMin, room: room,
-            capacity: capacity, at: now)
+            capacity: free.capacity, at: now)
         // Most nodes with room never ask for a given task, and need not work out whether they may.
         var trial = pass
         guard passed.isEmpty || kept != nil || nextToRun(in: &trial, { _ in false }, at: now) != nil
@@ -484,75 +450,48 @@ package struct Stealer: Sendable {
     package static let lookInterval: Duration = .seconds(1)
 
     /// The node has a task, and keeps room for it.
-    package mutating func reserve(_ resources: Resources) {
-        reserved.add(resources)
-        newlyReservedBytes =
-            newlyReservedBytes.addingReportingOverflow(resources.memoryBytes)
-            .partialValue
-    }
+    package mutating func reserve(_ resources: Resources) { free.reserve(resources) }
 
     /// What was reserved, once for each task, is free again; `reports` is what `reportCount` was by then.
     package mutating func release(_ resources: Resources, reservedAfter reports: Int) {
-        reserved.subtract(resources)
-        if reports == reportCount {
-            newlyReservedBytes -= min(newlyReservedBytes, resources.memoryBytes)
-        }
+        free.release(resources, reservedAfter: reports)
         isPassNeeded = true
     }
 
     /// Sets how far each running container exceeds its reservation.
     package mutating func setOveruse(_ excess: [MeasuredUse]) {
-        overuse.replace(with: excess)
+        free.overuse.replace(with: excess)
         isPassNeeded = true
     }
 
     /// How far a container exceeds its reservation.
-    func overuse(of container: ContainerID) -> Resources { overuse[container] }
+    func overuse(of container: ContainerID) -> Resources { free.overuse[container] }
 
     /// A container has ended: it uses nothing any more.
-    package mutating func endOveruse(of container: ContainerID) { overuse.remove(container) }
+    package mutating func endOveruse(of container: ContainerID) { free.overuse.remove(container) }
 
     /// The driver says what the machine has left.
-    ///
-    /// Programs take their memory some time after they were given it, and until then it looks
-    /// available. So the least counts that the machine had for all tasks in the last reports: who has
-    /// just begun is in none of the earlier ones, and who uses less than he reserves leaves the rest to
-    /// others once he is in all of them.
     package mutating func felt(_ pressure: MachinePressure) {
-        self.pressure = pressure
-        reportCount += 1
-        newlyReservedBytes = 0
-        let available = Resources(cpuMillis: 0, memoryBytes: pressure.memoryAvailableBytes)
-        memoryForTasks.append((available + taken).memoryBytes)
-        if memoryForTasks.count > Stealer.reportsMax { memoryForTasks.removeFirst() }
+        free.felt(pressure)
         isPassNeeded = true
     }
 
     /// Whether the node takes no tasks for a while, since it could not make a container.
-    package var isResting: Bool { restEnd != nil }
+    package var isResting: Bool { free.restEnd != nil }
 
-    /// The node could not make a container: it takes no more tasks for a second, and for twice as long
-    /// each time after that, up to a minute.
+    /// The node could not make a container, and rests; returns for how long, or `nil` if it did so already.
     ///
     /// With room again at once it would be the least loaded node, and go through the whole queue.
-    ///
-    /// - Returns: How long it rests; `nil` when it did so already.
     package mutating func couldNotMake(at now: Instant) -> Duration? {
-        // What was claimed before the rest says nothing new.
-        if let end = restEnd, end > now { return nil }
-        let rest = RestartBackoff.delay(doublings: restCount)
-        restEnd = now + rest
-        restCount += 1
-        isPassNeeded = true
+        let rest = free.rest(at: now)
+        if rest != nil { isPassNeeded = true }
         return rest
     }
 
     /// The node has made a container: nothing hinders it any more.
     package mutating func made() {
-        restCount = 0
-        guard restEnd != nil else { return }
-        restEnd = nil
-        isPassNeeded = true
+        if isResting { isPassNeeded = true }
+        free.recover()
     }
 
     /// Something outside has changed that may let the node ask.

@@ -22,8 +22,9 @@ struct Preemptor: Sendable {
         let byShare: Bool
     }
 
-    let timing: PreemptionTiming
-    private(set) var borrowers: [TaskID: Loan] = [:]
+    private let timing: PreemptionTiming
+    private let mutation: NodeMutation?
+    private var borrowers: [TaskID: Loan] = [:]
     private var request: Request?
     /// No look comes before this, unless room is freed.
     private var nextLook = Instant.zero
@@ -39,8 +40,20 @@ struct Preemptor: Sendable {
     /// How many lines one look tries.
     static let linesMax = 64
 
-    init(timing: PreemptionTiming) {
+    init(timing: PreemptionTiming, mutation: NodeMutation?) {
         self.timing = timing
+        self.mutation = mutation
+    }
+
+    /// The rules for this instant, at which the node has these preemptible containers.
+    func rules(
+        _ containers: [Allocation], _ stealer: Stealer, _ holders: HolderIndex, _ table: TaskTable,
+        at now: WallTime
+    ) -> PreemptionRules {
+        PreemptionRules(
+            running: containers.map { Victim($0, overuse: stealer.overuse(of: $0.id), at: now) },
+            borrowers: borrowers, stealer: stealer, holders: holders, table: table,
+            runTimeMin: timing.runTimeMin, mutation: mutation)
     }
 
     // MARK: Events
