@@ -126,7 +126,7 @@ struct ContainerPreparer: Sendable {
         return .ends([notice] + allocation.giveUp(reason, context, table, membership))
     }
 
-    /// The container exists. Its row says where it begins now: the daemon may not outlive the start.
+    /// The container exists, and its row says where it begins: the daemon may not outlive the start.
     func created(_ allocation: inout Allocation, _ context: ExecutionContext) -> Result {
         allocation.isCreated = true
         guard let resumption = allocation.resumption else { return .goesOn([]) }
