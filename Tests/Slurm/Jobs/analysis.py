@@ -1,10 +1,12 @@
 #!/usr/bin/python3
-# SBATCH --job-name=analysis
-# SBATCH --cpus-per-task=2
-# SBATCH --mem=200M
-# SBATCH --begin=now+5
-# SBATCH --input=samples.txt
-# SBATCH --output=analysis.out
+# fmt: off
+#SBATCH --job-name=analysis
+#SBATCH --cpus-per-task=2
+#SBATCH --mem=200M
+#SBATCH --begin=now+5
+#SBATCH --input=samples.txt
+#SBATCH --output=analysis.out
+# fmt: on
 """A batch script that is not a shell's."""
 
 import multiprocessing
