@@ -8,13 +8,16 @@ struct SlurmField<Row>: Sendable {
     /// Its name in `--Format`.
     let name: String
     let title: String
+    /// Whether a value may exceed the column's width; a duration that is cut would mislead.
+    let staysWhole: Bool
     let value: @Sendable (Row) -> String
 
     init(
-        _ letter: Character, _ name: String, _ title: String,
+        _ letter: Character, _ name: String, _ title: String, staysWhole: Bool = false,
         _ value: @escaping @Sendable (Row) -> String
     ) {
         (self.letter, self.name, self.title, self.value) = (letter, name, title, value)
+        self.staysWhole = staysWhole
     }
 }
 
@@ -45,9 +48,9 @@ struct SlurmFormat<Row> {
     }
 
     var fields: [SlurmField<Row>] { columns.map(\.field) }
-    var header: String { line(\.title) }
+    var header: String { line(isHeader: true, \.title) }
 
-    func line(of row: Row) -> String { line { $0.value(row) } }
+    func line(of row: Row) -> String { line(isHeader: false) { $0.value(row) } }
 
     /// The line that `--long` puts above the header.
     static var dateLine: String {
@@ -63,10 +66,11 @@ struct SlurmFormat<Row> {
         try? Output.deliver(lines.map { $0 + "\n" }.joined().utf8, to: 1)
     }
 
-    private func line(_ text: (SlurmField<Row>) -> String) -> String {
+    private func line(isHeader: Bool, _ text: (SlurmField<Row>) -> String) -> String {
         columns.reduce(prefix) { line, column in
             let whole = TerminalText.escaped(text(column.field))
-            let cut = column.width == 0 ? whole : String(whole.prefix(column.width))
+            let staysWhole = column.width == 0 || column.field.staysWhole && !isHeader
+            let cut = staysWhole ? whole : String(whole.prefix(column.width))
             let blanks = String(repeating: " ", count: max(0, column.width - cut.count))
             return line + (column.isRightAligned ? blanks + cut : cut + blanks) + column.suffix
         }

@@ -27,9 +27,11 @@ struct Squeue: SlurmProgram {
         .init("T", "State", "STATE") { $0.state.rawValue },
         // Nextflow knows no OOM.
         .init("t", "StateCompact", "ST") { $0.state == .outOfMemory ? "F" : $0.state.code },
-        .init("M", "TimeUsed", "TIME") { SlurmText.duration($0.elapsedSeconds, isShort: true) },
-        .init("l", "TimeLimit", "TIME_LIMIT") { $0.limit(isShort: true) },
-        .init("L", "TimeLeft", "TIME_LEFT") { job in
+        .init("M", "TimeUsed", "TIME", staysWhole: true) {
+            SlurmText.duration($0.elapsedSeconds, isShort: true)
+        },
+        .init("l", "TimeLimit", "TIME_LIMIT", staysWhole: true) { $0.limit(isShort: true) },
+        .init("L", "TimeLeft", "TIME_LEFT", staysWhole: true) { job in
             job.limitSeconds.map { SlurmText.duration($0 - job.elapsedSeconds, isShort: true) }
                 ?? "UNLIMITED"
         },

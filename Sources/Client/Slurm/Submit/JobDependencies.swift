@@ -54,7 +54,7 @@ struct JobDependencies {
         let namesakes = TaskFilter(labels: [JobLabel.name.setting(name)])
         let earlier = try await connection.tasks(
             in: TaskState.open, namesakes, submitter: submitter,
-            window: TaskWindow(limit: Dependency.countMax - min(parents.count, 1))
+            window: TaskWindow(limit: max(1, Dependency.countMax - parents.count))
         ) { $0.id }
         return options + earlier.items.map { "--after-any=\($0)" }
     }
