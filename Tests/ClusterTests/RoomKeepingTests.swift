@@ -74,6 +74,17 @@ import Testing
         #expect(busy.runs.map(\.spec.priority) == [0, 0, 1, 1])
     }
 
+    /// Its row still says that it runs when the node chooses the next task.
+    @Test func `a task that has just ended is not in its submitter's share`() throws {
+        let busy = try BusyCluster(2)
+        try busy.launch(BusyCluster.task(by: "ben", on: 1))
+        busy.submit(2) { _ in BusyCluster.task(cores: 4, seconds: 5, on: 0) }
+        busy.run(for: 2)
+        busy.submit(BusyCluster.task(by: "ben", on: 0))
+        busy.run(for: 6)
+        #expect(busy.runs.map(\.spec.submitter) == ["ben", "ana", "ana"])
+    }
+
     /// A node whose room is free in about 100 s, and the task that it keeps the room for.
     private func keeping(timeout: Int? = 100, nodes: Int = 1) throws -> (BusyCluster, TaskID) {
         let busy = try BusyCluster(nodes)

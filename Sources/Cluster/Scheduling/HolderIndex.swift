@@ -40,6 +40,8 @@ struct HolderIndex: Sendable {
     private var usages: [NodeID: Usage] = [:]
     private var tasksByNode: [NodeID: Set<TaskID>] = [:]
     private(set) var shares = ClusterShares()
+    /// This node's tasks whose room is free; their rows say so only once their logs are stored.
+    private(set) var exited: Set<TaskID> = []
     /// The revision of the members from which the cluster's capacity was added up.
     private var membersRevision: UInt64?
 
@@ -70,12 +72,29 @@ struct HolderIndex: Sendable {
             shares.released(known.resources, by: known.key)
         }
         holders[task] = nil
+        exited.remove(task)
         guard let holder else { return true }
         holders[task] = (holder, resources, key)
         shares.claimed(resources, by: key, at: now)
         usages[holder, default: Usage()].add(resources)
         tasksByNode[holder, default: []].insert(task)
         return true
+    }
+
+    /// A container of `node`, which is this node, has ended.
+    mutating func markExited(_ task: TaskID, on node: NodeID) {
+        if holders[task]?.node == node { exited.insert(task) }
+    }
+
+    /// The shares without this node's exited tasks.
+    ///
+    /// Counted, a whole-node task would cost its submitter the turn just when the node is free for the next.
+    var liveShares: ClusterShares {
+        var live = shares
+        for task in exited {
+            if let held = holders[task] { live.released(held.resources, by: held.key) }
+        }
+        return live
     }
 
     /// Adds up the cluster's capacity again, if the members have changed.

@@ -87,6 +87,7 @@ struct Scheduler: Sendable {
         case .reserved(let resources): stealer.reserve(resources)
         case .released(let allocation):
             preemptor.released(allocation.id.task)
+            holders.markExited(allocation.id.task, on: node)
             stealer.endOveruse(of: allocation.id)
             stealer.release(allocation.spec.resources, reservedAfter: allocation.pressureReports)
         case .containerCreated: stealer.made()
@@ -214,7 +215,8 @@ struct Scheduler: Sendable {
         if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
         if !mayClaim { stealer.giveUpRoom() }
         preemptor.rest()
-        guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: holders.shares, at: now) else {
+        let shares = stealer.candidateCount > 1 ? holders.liveShares : holders.shares
+        guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: shares, at: now) else {
             return nil
         }
         var round = Round(pass: pass, mayClaim: mayClaim)
@@ -225,7 +227,6 @@ struct Scheduler: Sendable {
             let keepers = RoomKeepers(
                 holders: holders, table: table, membership: membership,
                 stuck: supervisor.stuckResources,
-                ended: Set(supervisor.claims { $0.phase == .ended }.map(\.task)),
                 now: clock.time(at: now))
             planner.review(passed, &stealer, keepers, arrays, at: now)
         }

@@ -92,6 +92,7 @@ struct PreemptionRules {
         var holding = Holding()
         for task in holders.tasks(ofSubmitter: submitter) {
             guard let record = table.record(task), record.latestAttempt?.isStoringOutputs == false,
+                !holders.exited.contains(task),
                 !running.contains(where: { $0.id.task == task && $0.isStopping })
             else { continue }
             holding.resources = holding.resources + record.spec.resources

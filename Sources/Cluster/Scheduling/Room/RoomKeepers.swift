@@ -37,8 +37,6 @@ struct RoomKeepers {
     let membership: Membership
     /// What this node's containers reserve that are stuck in creation, for an unknown time.
     var stuck = Resources.zero
-    /// This node's tasks whose room is free, although their rows may not say so yet.
-    var ended: Set<TaskID> = []
     let now: WallTime
 
     /// How many of so many nodes may keep room at once: a quarter, and two in a small cluster.
@@ -76,7 +74,7 @@ struct RoomKeepers {
     func forecast(for record: TaskRecord, on member: MemberInfo) -> RoomForecast? {
         let capacity = member.metadata.capacity
         let held = holders.tasks(of: member.id).compactMap(table.record).filter {
-            !ended.contains($0.id) && $0.latestAttempt?.isStoringOutputs == false
+            !holders.exited.contains($0.id) && $0.latestAttempt?.isStoringOutputs == false
         }
         return RoomForecast(
             for: record.demand(on: member.id, membership), priority: record.spec.priority,
