@@ -100,7 +100,7 @@ struct ForwardTests {
                 let holder = try await cluster.tasks(seenBy: entry).first { $0.id == task }?.node
                 #expect(first == "\(holder ?? "")\n")
                 let drain = try await entry.client(
-                    "nodes", "drain", try #require(holder), "--force")
+                    "nodes", "drain", try #require(holder), "--deadline", "0", "--force")
                 #expect(drain.code == 0, "\(drain.errors)")
                 try await eventually("a connection reaches the second attempt") {
                     ![first, ""].contains(try await check("node", port).output)
