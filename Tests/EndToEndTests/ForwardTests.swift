@@ -62,6 +62,23 @@ struct ForwardTests {
         }
     }
 
+    @Test func `a client and a task take so many connections, and the next one is refused`()
+        async throws
+    {
+        try await TestCluster.run(of: 1) { cluster in
+            let task = try await serve(on: "127.0.0.1", in: cluster)
+            let first = try await forward(task, in: cluster) { port in
+                let second = try await forward(task, in: cluster) { other in
+                    let result = try await Program.run(
+                        Self.python, [Self.peer.path, "crowd", port, other])
+                    #expect(result.code == 0, "\(result.errors)")
+                }
+                #expect(second.contains("256 for a task"), "\(second)")
+            }
+            #expect(first.contains("more than 200 connections"), "\(first)")
+        }
+    }
+
     @Test func `on the host network only the task's own listeners are reached`() async throws {
         let network = try await TestNetwork.make(of: 1)
         let outcome = await Task {
@@ -189,7 +206,7 @@ struct ForwardTests {
     ) async throws -> String {
         let result = try await Program.watchClient(
             ["forward", task, "0:\(port)"], of: cluster.nodes[0], environment: environment,
-            errors: cluster.folder.appendingPathComponent("errors")
+            errors: cluster.folder.appendingPathComponent("errors-\(UUID())")
         ) { url, client in
             try await body(url.replacing("http://127.0.0.1:", with: ""))
             if !endsByItself { kill(client, SIGTERM) }

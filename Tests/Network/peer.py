@@ -4,6 +4,7 @@ peer.py serve HOST PORT    in the task; the first line of a connection says what
 peer.py CHECK PORT         on the client's machine; prints a result, or fails
 """
 
+import contextlib
 import hashlib
 import os
 import socket
@@ -88,6 +89,20 @@ def many() -> None:
         list(pool.map(talk, range(count)))
 
 
+def crowd() -> None:
+    """Fills one client and then the task, through a second client whose port follows."""
+    links: list[socket.socket] = []
+    for port, limit in zip(sys.argv[2:], (200, 256), strict=True):
+        sys.argv[2] = port
+        with contextlib.suppress(ConnectionError):
+            while len(links) <= limit:
+                link = connect("echo")
+                link.sendall(b"x")
+                assert link.recv(1) == b"x"
+                links.append(link)
+        assert len(links) == limit, len(links)
+
+
 def half_closed() -> None:
     data = os.urandom(8 * MIB)
     with connect("digest") as link:
@@ -130,7 +145,7 @@ def last_words() -> None:
         assert sum(map(len, pieces(link))) == 8 * MIB
 
 
-checks: list[Callable[[], None]] = [node, many, half_closed, stalled, reset, last_words]
+checks: list[Callable[[], None]] = [node, many, crowd, half_closed, stalled, reset, last_words]
 if sys.argv[1] == "serve":
     serve(sys.argv[2], int(sys.argv[3]))
 else:

@@ -25,8 +25,8 @@ enum NetworkHint {
     private static let lineCount = 30
     /// How much of them is read, in bytes.
     private static let sizeBytesMax = 256 << 10
-    /// How long the log may be silent; a hint is not worth a wait.
-    private static let logWaitMax: Duration = .seconds(2)
+    /// How long the log may be silent; a hint is not worth a long wait.
+    private static let logWaitMax: Duration = .seconds(5)
 
     /// Whether output shows a failed name lookup, or a failed connection to another machine.
     static func isSuggested(by output: String) -> Bool {
@@ -37,14 +37,19 @@ enum NetworkHint {
 
     /// Prints the hint if it applies to a task that has ended, or to an array's first failed member.
     static func show(for task: TaskView, _ connection: Connection) async {
-        guard task.state == "failed", task.spec?.container.network == "none" else { return }
+        guard task.state == "failed", [nil, "none"].contains(task.spec?.container.network) else {
+            return
+        }
         let member = task.array?.failedIndices.map { "_" + $0.prefix(while: \.isNumber) } ?? ""
         var node = connection
         node.silenceMax = logWaitMax
         let path = "\(APIPaths.task(task.id + member))/logs?tail=\(lineCount)"
         guard let body = try? await node.stream(path, accept: "application/octet-stream"),
             let output = try? await body.collect(upTo: sizeBytesMax),
-            isSuggested(by: String(buffer: output))
+            isSuggested(by: String(buffer: output)),
+            // The view at the end of a log has no spec.
+            let whole = try? await node.ask(.GET, APIPaths.task(task.id), as: TaskView.self),
+            whole.spec?.container.network == "none"
         else { return }
         Output.error("client: \(text)")
     }

@@ -35,6 +35,7 @@ struct StatusCommand: AsyncParsableCommand {
             case .table, .wide:
                 let lines = await lines(of: task, connection, isTerminal: Screen.columns != nil)
                 for line in lines { Output.line(line) }
+                await NetworkHint.show(for: task, connection)
             }
         }
     }

@@ -41,9 +41,10 @@ struct ForwardCommand: AsyncParsableCommand {
             let node = try Connection(common.node)
             let task = try await node.ask(
                 .GET, try await node.pathOfOnlyTask(id), as: TaskView.self)
-            try await check(task, node)
+            let mappings = try PortMapping.list(ports)
+            try await check(task, port: mappings[0].remote, node)
             let forwarder = PortForwarder(through: node)
-            for mapping in try await forwarder.listen(on: try PortMapping.list(ports)) {
+            for mapping in try await forwarder.listen(on: mappings) {
                 Output.line(mapping.url)
             }
             if task.state != "running" {
@@ -57,7 +58,7 @@ struct ForwardCommand: AsyncParsableCommand {
     }
 
     /// Refuses now what every connection would be refused for.
-    private func check(_ task: TaskView, _ node: Connection) async throws {
+    private func check(_ task: TaskView, port: UInt16, _ node: Connection) async throws {
         guard task.array == nil else {
             throw ClientFailure(
                 "task \(task.id) is an array; name a member, as in: client forward "
@@ -68,7 +69,7 @@ struct ForwardCommand: AsyncParsableCommand {
         }
         try await node.askNewRoute(for: "forward ports") {
             do {
-                try await node.ask(.POST, APIPaths.forward(task.id, port: 1))
+                try await node.ask(.POST, APIPaths.forward(task.id, port: port))
             } catch let error as ServerError where error.status == 426 {
                 // The caller has the right, and only the upgrade is missing.
             }

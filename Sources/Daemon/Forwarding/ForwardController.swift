@@ -26,10 +26,13 @@ struct ForwardController: Sendable {
         }
         context.audit.note([("port", "\(port)")])
         guard context.request.headers[.upgrade]?.lowercased() == APIPaths.forwardProtocol else {
-            throw HTTPError(
-                .upgradeRequired,
+            // Clients check their rights this way, so it is no failure in the audit log.
+            context.audit.note([("connected", "false")])
+            let body = ErrorBody(
+                code: "invalid",
                 message:
                     "send the header Upgrade: \(APIPaths.forwardProtocol), or use: client forward")
+            return try .json(body, status: .upgradeRequired)
         }
         let task = try await finder.container(of: context, for: .forward)
         let target = try await driver.read { $0.forwardTarget(of: task) }.get()
@@ -78,7 +81,7 @@ struct ForwardController: Sendable {
     ) throws -> Response {
         switch reply {
         case .notListening:
-            audit.note([("listening", "false")])
+            audit.note([("connected", "false")])
             let body = ErrorBody(
                 code: "conflict", subcode: ErrorBody.notListening,
                 message: "no program in task \(task) listens on port \(port); it must listen on "
