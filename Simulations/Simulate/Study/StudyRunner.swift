@@ -16,7 +16,13 @@ struct StudyRunner {
     /// Runs a study, and writes its report into a folder.
     static func report(on plan: StudyPlan, in path: String, jobs: Int) async throws -> StudyReport {
         let folder = URL(fileURLWithPath: path)
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        do {
+            try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        } catch {
+            throw StudyFileError(
+                file: path, line: nil,
+                message: "cannot create the directory; choose another one with --out")
+        }
         let report = StudyReport(
             try await StudyRunner(plan: plan, folder: folder, jobs: jobs).run())
         try StudyFiles(folder: folder).write(report)
