@@ -36,6 +36,8 @@ struct SharingWorkload {
     var keptAtClaim: [ContainerID: TaskID] = [:]
     /// The last preemption by share, and the task that it was for.
     var lastTurn: (task: TaskID, turn: Turn)?
+    /// Whether all tasks have one priority, so that shares and age decide.
+    private var isLevel = false
     private var random: SeededGenerator
 
     /// How many tasks per node are made large and long, so that the run still ends in time.
@@ -49,12 +51,14 @@ struct SharingWorkload {
     /// Decides whether the run has preemptible tasks.
     mutating func draw(for scenario: Scenario) {
         isOn = scenario.features >= .release3 && random.happens(scenario.preemptionChance)
+        isLevel = random.happens(0.5)
     }
 
     /// Makes a task or an array preemptible, large, both or neither.
     mutating func equip(_ spec: inout TaskSpec, for scenario: Scenario) {
         guard isOn, spec.retried.isEmpty else { return }
         spec.isPreemptible = spec.restart != .never && random.happens(0.6)
+        if isLevel { spec.priority = 0 }
         let share = Self.largeCountPerNode * Double(scenario.nodeCount) / Double(scenario.taskCount)
         guard spec.array == nil, spec.command.first == "sleep", random.happens(min(share, 0.6))
         else { return }
@@ -67,9 +71,10 @@ struct SharingWorkload {
         }
     }
 
-    /// Shortens the waits before a preemption to fit a run of seconds.
+    /// Shortens the waits for kept room and preemption to fit a run of seconds.
     func equip(_ configuration: inout NodeConfiguration) {
         guard isOn else { return }
+        configuration.preemption.roomWait = .seconds(1)
         configuration.preemption.priorityWait = .milliseconds(200)
         configuration.preemption.peerWait = .seconds(2)
         configuration.preemption.shareWait = .seconds(1)

@@ -9,8 +9,9 @@ struct UseRecord {
     var saturating: [ContainerID] = []
     /// Whether one of them ran when the node last asked the lock.
     var wasBusyWhenAsking = false
-    /// Grants that came while the node was busy, for a request that it made while it was busy.
-    var grantedWhileBusy: Set<ContainerID> = []
+    /// Grants that came while the node was busy, for a request that it made while it was busy, and what
+    /// kept it busy.
+    var grantedWhileBusy: [ContainerID: [ContainerID]] = [:]
 }
 
 /// Tasks that use more than they reserve, and the rule that a busy node stops stealing.
@@ -56,12 +57,20 @@ extension World {
 
     func noteGrant(_ id: ContainerID, to machine: Machine) {
         guard machine.use.wasBusyWhenAsking, isSaturated(machine) else { return }
-        machine.use.grantedWhileBusy.insert(id)
+        machine.use.grantedWhileBusy[id] = machine.use.saturating.filter {
+            isBusy($0, on: machine) && machine.runtime[$0]?.endCause == nil
+        }
     }
 
     /// A node that knows its CPU to be used up may claim a task to close it, but not to run it.
+    ///
+    /// The exception is a task that may preempt all that use the CPU, and it starts once they have ended.
     func checkRoom(for id: ContainerID, on machine: Machine) {
-        guard machine.use.grantedWhileBusy.contains(id) else { return }
+        guard let busy = machine.use.grantedWhileBusy[id],
+            busy.contains(where: {
+                isBusy($0, on: machine) || sharing.specs[$0]?.isPreemptible != true
+            })
+        else { return }
         checker.fail("\(machine.name) took \(id) while its tasks use all its CPU", at: now)
     }
 

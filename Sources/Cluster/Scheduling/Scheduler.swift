@@ -221,7 +221,7 @@ struct Scheduler: Sendable {
         }
         var round = Round(pass: pass, mayClaim: mayClaim)
         guard mayClaim else { return round }
-        let passed = stealer.passedTasks(in: pass, at: now)
+        let passed = stealer.passedTasks(in: pass, lead: preemptor.timing.roomWait, at: now)
         // Only a pass that could claim something can give room away.
         if !passed.isEmpty || stealer.favored != nil && pass.topPriority != nil {
             let keepers = RoomKeepers(

@@ -366,13 +366,9 @@ package struct Stealer: Sendable {
         candidate.notBefore + wait(for: candidate.resources, lag: lag, candidate.generator)
     }
 
-    /// How long the node waits with a task, with the load that it has now.
+    /// How long the node waits after it hears of a task, with the load that it has now.
     ///
-    /// - Parameters:
-    ///   - resources: What the task reserves.
-    ///   - lag: See `lag(for:)`.
-    ///   - generator: The one with which the task is offered.
-    /// - Returns: The wait from the moment when the node hears of the task.
+    /// `lag` is from `lag(for:)`, and `generator` is the one with which the task is offered.
     package func wait(
         for resources: Resources, lag: Double, _ generator: SeededGenerator
     ) -> Duration {
@@ -418,13 +414,16 @@ package struct Stealer: Sendable {
     /// The tasks that this pass would overtake although they come first, the oldest of each size.
     ///
     /// None shortly after the last look. While room is kept, only those of a higher priority.
-    package mutating func passedTasks(in pass: Pass, at now: Instant) -> [PassedTask] {
+    package mutating func passedTasks(in pass: Pass, lead: Duration? = nil, at now: Instant)
+        -> [PassedTask]
+    {
         guard now >= nextLook, pass.order.revision == queue.revision, let next = pass.order.first
         else { return [] }
         let levelMin = kept.map { $0.level + 1 } ?? .min
         guard queue.keys.contains(where: { Int($0.priority) >= levelMin }) else { return [] }
         let passed = PassedTask.all(
-            in: &queue, before: next, pass.order, priorityMin: levelMin, room: room,
+            in: &queue, before: next, pass.order, priorityMin: levelMin,
+            lead: lead ?? PassedTask.lead, room: room,
             capacity: free.capacity, at: now)
         // Most nodes with room never ask for a given task, and need not work out whether they may.
         var trial = pass

@@ -20,8 +20,10 @@ package struct Preemption: Hashable, Sendable {
     package let ground: Ground
 }
 
-/// How long preemption waits; simulations shorten it.
+/// How long a task waits before room is made for it; simulations shorten it.
 package struct PreemptionTiming: Hashable, Sendable {
+    /// For how long tasks of the same priority may overtake it before room is kept.
+    package var roomWait = PassedTask.lead
     /// How long after every node with room would have claimed a task it may stop a lower priority.
     package var priorityWait: Duration = .seconds(2)
     /// How long it is left to a peer that seems to have room, and may lack it for a reason of its own.

@@ -22,7 +22,7 @@ struct Preemptor: Sendable {
         let byShare: Bool
     }
 
-    private let timing: PreemptionTiming
+    let timing: PreemptionTiming
     private let mutation: NodeMutation?
     private var borrowers: [TaskID: Loan] = [:]
     private var request: Request?

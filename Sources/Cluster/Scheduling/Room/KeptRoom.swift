@@ -60,7 +60,7 @@ extension PassedTask {
     /// These are the older ones of its submitter and priority, and those of lines that go before it.
     static func all(
         in lines: inout QueueLines, before next: LineOrder.Entry, _ order: LineOrder,
-        priorityMin: Int, room: Resources, capacity: Resources, at now: Instant
+        priorityMin: Int, lead: Duration, room: Resources, capacity: Resources, at now: Instant
     ) -> [PassedTask] {
         let overtaker = lines.keys[next.line]
         var ahead: [(line: Int, level: Int, since: Instant, cutoff: Instant)] = []
