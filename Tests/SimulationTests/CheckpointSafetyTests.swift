@@ -8,6 +8,7 @@ import Testing
     struct Broken: Sendable, CustomTestStringConvertible {
         var mutation: NodeMutation
         var faults: [FaultKind] = []
+        var nodes = 3
         /// A seed that notices it; the search goes on from there when traces have changed.
         var seed: UInt64 = 1
         var message: String
@@ -20,13 +21,15 @@ import Testing
         Broken(
             mutation: .releasesBeforeCheckpointCopy, message: "before its checkpoint had a copy"),
         Broken(mutation: .trustsKilledPrograms, message: "half-written"),
-        Broken(mutation: .skipsCheckpointInquiry, faults: [.oneway], message: "does not say so"),
+        Broken(
+            mutation: .skipsCheckpointInquiry, faults: [.oneway], nodes: 2,
+            message: "does not say so"),
         Broken(mutation: .hidesCheckpointCaveat, faults: [.damage], message: "does not say so"),
     ])
     func `a broken rule about checkpoints is noticed within fifty seeds`(row: Broken) {
         var violation: Violation?
         for seed in row.seed..<row.seed + 50 where violation == nil {
-            var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)
+            var scenario = Scenario(seed: seed, nodeCount: row.nodes, taskCount: 60)
             (scenario.faultKinds, scenario.isSwarm) = (row.faults, false)
             (scenario.checkpointChance, scenario.drainChance) = (1, 1)
             (scenario.isBudgetTight, scenario.isRollingUpgrade) = (false, false)

@@ -36,9 +36,9 @@ struct CheckpointWorkload {
 
     /// A task was granted: now and then another machine hears nothing of its attempt.
     mutating func granted(to holder: Int, among count: Int, at now: Int64) {
-        guard count > 1, now >= deaf?.until ?? .min, random.happens(0.2) else { return }
+        guard count > 1, now >= deaf?.until ?? .min, random.happens(0.5) else { return }
         let machine = (holder + 1 + random.index(below: count - 1)) % count
-        deaf = (machine, now + random.nanoseconds(.seconds(2), .seconds(8)))
+        deaf = (machine, now + random.nanoseconds(.seconds(4), .seconds(12)))
     }
 
     /// Whether the task table's messages to a machine are lost.
