@@ -63,11 +63,11 @@ struct RoomKeepers {
         return open > 0
     }
 
-    /// Whether this node may go on keeping room: it can still get it, and not too many others keep any.
-    func mayStay(for record: TaskRecord) -> Bool {
+    /// Whether this node may go on keeping room: it can still get it, and is among the best `count` keepers.
+    func mayStay(for record: TaskRecord, among count: Int) -> Bool {
         let field = field(for: record)
         guard let own = field.own else { return false }
-        return field.keepers.count { $0 < own } < field.countMax
+        return field.keepers.count { $0 < own } < min(count, field.countMax)
     }
 
     /// When a member will have room for a task; `nil` for never.

@@ -4,6 +4,8 @@ import Model
 /// Makes this node begin or cease to keep room, and works out for how long others may use it.
 struct RoomPlanner: Sendable {
     private var nextCheck = Instant.zero
+    /// Until the first check, how many keepers were wanted: others may have begun at the same moment.
+    private var wantedCount: Int?
 
     /// How often a node that keeps room checks that it still should.
     private static let checkInterval: Duration = .seconds(5)
@@ -19,6 +21,7 @@ struct RoomPlanner: Sendable {
             else { continue }
             stealer.keepRoom(for: task)
             nextCheck = now + RoomPlanner.checkInterval
+            wantedCount = task.keeperCount
             break
         }
         guard let task = stealer.favored, let record = arrays.candidate(task, keepers.table),
@@ -26,7 +29,9 @@ struct RoomPlanner: Sendable {
         else { return }
         if nextCheck <= now {
             nextCheck = now + RoomPlanner.checkInterval
-            guard keepers.mayStay(for: record) else { return stealer.giveUpRoom() }
+            let mayStay = keepers.mayStay(for: record, among: wantedCount ?? .max)
+            wantedCount = nil
+            guard mayStay else { return stealer.giveUpRoom() }
         }
         let blocked = keepers.forecast(for: record, on: member)?.blockedTime ?? .zero
         stealer.limitBackfill(to: now + blocked)
