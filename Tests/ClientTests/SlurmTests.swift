@@ -175,6 +175,18 @@ import Testing
         #expect(durations == ["0:03", "30:00", "1:00:00", "1-02:04:00"])
     }
 
+    @Test func `scancel does not take an empty value for all jobs`() {
+        func refusal(_ words: String...) -> String {
+            failure { _ = try Scancel(SlurmArguments(words, Scancel.options)) }
+        }
+        for name in ["account", "jobname", "name", "nodelist", "partition", "state", "user"] {
+            #expect(refusal("--\(name)", "").contains("--\(name) is empty"))
+        }
+        #expect(refusal("--me", "-n", ",").contains("--name is empty"))
+        #expect(refusal("--me", "").contains("Invalid job id"))
+        #expect(refusal("--me") == "no failure" && refusal("-n", "a", "7") == "no failure")
+    }
+
     @Test func `formats pad, cut and align`() throws {
         let fields: [SlurmField<String>] = [.init("j", "Name", "NAME") { $0 }]
         func line(_ words: String...) throws -> String {

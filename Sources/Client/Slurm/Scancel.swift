@@ -27,6 +27,14 @@ struct Scancel: SlurmProgram {
             throw ClientFailure("the step \(step) is not supported: name the whole job")
         }
         ids = try JobID.list(arguments.operands)
+        // What a script's unset variable leaves must not widen the choice to all jobs.
+        guard !ids.isEmpty || arguments.operands.isEmpty else {
+            throw ClientFailure("Invalid job id: it is empty")
+        }
+        for name in Self.selectors where name != "me" && arguments.has(name) {
+            guard arguments.list(name).isEmpty else { continue }
+            throw ClientFailure(slurmUsage: "--\(name) is empty; give a value, or omit the option")
+        }
         guard !ids.isEmpty || Self.selectors.contains(where: arguments.has) else {
             throw ClientFailure("No job identification provided")
         }
