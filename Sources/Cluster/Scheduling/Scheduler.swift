@@ -331,7 +331,9 @@ struct Scheduler: Sendable {
                 .victims(for: request.waiter, request.key, byShare: request.byShare)
             hasRoom = victims != nil
             claim.preemptions = (victims ?? []).map {
-                Preemption(victim: $0.id, task: spec.owningArray ?? id.task, ground: $0.ground)
+                Preemption(
+                    victim: $0.id, chunk: $0.chunk, task: spec.owningArray ?? id.task,
+                    ground: $0.ground)
             }
         }
         guard mayRun(spec), hasRoom,

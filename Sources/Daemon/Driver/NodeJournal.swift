@@ -1,4 +1,5 @@
 import Cluster
+import ControlAPI
 import Logging
 import Model
 import NodeIO
@@ -46,9 +47,13 @@ struct NodeJournal {
         case .claimDenied: count(.claimsDenied)
         case .preempted(let preemption):
             count(.preemptions(preemption.ground))
+            // Users know a chunk by its first member.
+            let member = preemption.chunk.flatMap { chunk in
+                chunk.indices.first.map { MemberID(array: "\(chunk.array)", index: $0) }
+            }
             AuditLog(logger).write([
                 ("action", "tasks.preempt"), ("result", "ok"),
-                ("task", "\(preemption.victim.task)"),
+                ("task", member?.description ?? "\(preemption.victim.task)"),
                 ("for", "\(preemption.task)"), ("reason", preemption.ground.rawValue),
             ])
         case .leaseLapsed(let session):

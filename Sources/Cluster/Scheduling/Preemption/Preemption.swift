@@ -14,7 +14,9 @@ package struct Preemption: Hashable, Sendable {
 
     /// The container that is stopped.
     package let victim: ContainerID
-    /// The task that gets its room.
+    /// Its place in an array, if it runs a chunk.
+    package let chunk: ChunkSpec?
+    /// The task or array that gets its room.
     package let task: TaskID
     /// Why it may.
     package let ground: Ground

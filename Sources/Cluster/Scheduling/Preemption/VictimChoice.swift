@@ -3,6 +3,7 @@ import Model
 /// A container of this node that the waiting task has the right to stop.
 struct Victim {
     let id: ContainerID
+    let chunk: ChunkSpec?
     let key: QueueKey
     /// What it reserves.
     let reserved: Resources
@@ -16,6 +17,7 @@ struct Victim {
 
     init(_ allocation: Allocation, overuse: Resources, at now: WallTime) {
         id = allocation.id
+        chunk = allocation.spec.chunk
         key = QueueKey(allocation.spec)
         reserved = allocation.spec.resources
         freed = reserved + overuse
