@@ -32,6 +32,7 @@ final class BusyCluster {
             guard isHasty else { return }
             configuration.preemption.shareWait = .seconds(2)
             configuration.preemption.runTimeMin = .seconds(5)
+            configuration.preemption.truce = .seconds(40)
             configuration.preemption.shareInterval = .seconds(1)
         }
         done = Array(repeating: 0, count: count)

@@ -126,6 +126,21 @@ import Testing
         #expect(busy.victims.isEmpty == (mutation == nil))
     }
 
+    @Test func `a preemption is not reversed for a while, however the shares swing`() throws {
+        let busy = try BusyCluster(1, isHasty: true)
+        busy.submit(4) { _ in cheap() }
+        busy.run(for: 2)
+        busy.submit(4) { _ in cheap(by: "ben") }
+        busy.run(for: 15)
+        for number in 1...4 as ClosedRange<UInt64> {
+            _ = busy.cluster.reply(0, .cancel(FileCluster.task(number)))
+        }
+        busy.run(for: 3)
+        try #require(busy.victims.count == 2 && busy.runningCount(of: "ben") == 4)
+        let next = busy.submit(cheap())
+        #expect(try #require(busy.secondsUntilStart(of: next, within: 50)) > 25)
+    }
+
     @Test(arguments: [false, true])
     func `nodes that all see 6:2 make it 4:4`(isArray: Bool) throws {
         let busy = try BusyCluster(4, isHasty: true)

@@ -85,6 +85,18 @@ import Testing
         #expect(busy.runs.map(\.spec.submitter) == ["ben", "ana", "ana"])
     }
 
+    /// Cy holds nothing and goes first; ben holds more than ana, and must not follow in the same batch.
+    @Test func `a later task of a batch does not overtake the large one either`() throws {
+        let busy = try BusyCluster(2)
+        try busy.launch(BusyCluster.task(on: 1))
+        try busy.launch(BusyCluster.task(cores: 3, by: "ben", on: 1))
+        try busy.launch(BusyCluster.task(cores: 4, seconds: 40, by: "dee", on: 0))
+        let large = busy.submit(BusyCluster.task(cores: 4))
+        busy.submit(BusyCluster.task(seconds: 5, by: "cy"))
+        busy.submit(BusyCluster.task(by: "ben"))
+        #expect(busy.secondsUntilStart(of: large, within: 50) != nil)
+    }
+
     /// A node whose room is free in about 100 s, and the task that it keeps the room for.
     private func keeping(timeout: Int? = 100, nodes: Int = 1) throws -> (BusyCluster, TaskID) {
         let busy = try BusyCluster(nodes)

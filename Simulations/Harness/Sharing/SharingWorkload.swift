@@ -79,6 +79,7 @@ struct SharingWorkload {
         configuration.preemption.peerWait = .seconds(2)
         configuration.preemption.shareWait = .seconds(1)
         configuration.preemption.runTimeMin = .seconds(1)
+        configuration.preemption.truce = .seconds(2)
         configuration.preemption.shareInterval = .milliseconds(500)
     }
 }

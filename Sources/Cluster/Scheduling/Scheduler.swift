@@ -146,6 +146,7 @@ struct Scheduler: Sendable {
         let isNew = holders.update(
             task, holder: holder, resources: record?.spec.resources ?? .zero,
             key: record.map { QueueKey($0.spec) } ?? QueueKey(), at: now)
+        if let record { preemptor.recent.observe(record) }
         // A new holder ends every delay.
         if isNew || record == nil { withdraw(task) }
     }
@@ -269,6 +270,12 @@ struct Scheduler: Sendable {
             guard round.mayClaim else {
                 stealer.postpone(record.id, until: now + Scheduler.cancelRetryInterval)
                 continue
+            }
+            if let first = round.batch.first,
+                planner.needsLook(at: choice.task, after: first.task, stealer)
+            {
+                stealer.lookAgain()
+                return nil
             }
             if choice.isBackfill, let backfill, backfill.givesWay(record.spec) {
                 preemptor.lend(backfill.kept, to: record.id, at: now)

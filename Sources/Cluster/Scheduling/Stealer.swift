@@ -117,10 +117,11 @@ package struct Stealer: Sendable {
     /// The node keeps no room any more, and looks at once for the next task that needs it.
     mutating func giveUpRoom() {
         guard kept != nil else { return }
-        kept = nil
-        nextLook = .zero
-        isPassNeeded = true
+        (kept, nextLook, isPassNeeded) = (nil, .zero, true)
     }
+
+    /// The next pass looks for overtaken tasks, however recently one did.
+    mutating func lookAgain() { nextLook = .zero }
 
     /// The lock has not granted a claim, and names the time after which there is any sense in another.
     package mutating func denied(_ task: TaskID, retryAfter: Duration, at now: Instant) {

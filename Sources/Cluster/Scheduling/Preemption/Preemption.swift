@@ -34,6 +34,8 @@ package struct PreemptionTiming: Hashable, Sendable {
     package var shareWait: Duration = .seconds(60)
     /// How long a task runs before it may be stopped by share.
     package var runTimeMin: Duration = .seconds(600)
+    /// For how long a submitter that was stopped for another of its priority does not stop that one.
+    package var truce: Duration = .seconds(900)
     /// How often a node compares shares again, since they change on other nodes.
     package var shareInterval: Duration = .seconds(10)
 

@@ -21,6 +21,9 @@ struct PreemptionRules {
     let table: TaskTable
     /// See `PreemptionTiming.runTimeMin`.
     let runTimeMin: Duration
+    let recent: RecentPreemptions
+    /// Preemptions since then are not reversed.
+    let truceStart: WallTime
     let mutation: NodeMutation?
 
     /// The victims that make room for a task; `nil` if there are not enough.
@@ -28,7 +31,12 @@ struct PreemptionRules {
     /// Only `byShare` does it stop other submitters' tasks of its priority, and only if nothing else helps.
     func victims(for waiter: StealQueue.Candidate, _ key: QueueKey, byShare: Bool) -> [Victim]? {
         let choice = VictimChoice(demand: waiter.resources, room: stealer.room(freeing:))
+        let hasEquals = running.contains { $0.key.priority == key.priority }
+        let spared =
+            hasEquals && !mutation.isOn(.preemptsWithoutShares)
+            ? recent.winners(over: key, since: truceStart, table) : []
         let lower = running.compactMap { victim(of: waiter, key, $0) }
+            .filter { $0.ground == .priority || !spared.contains($0.key.submitter) }
         if let victims = choice.choose(from: lower) { return victims }
         guard byShare else { return nil }
         let own = holding(of: key.submitter)
@@ -37,6 +45,7 @@ struct PreemptionRules {
         let ownShare = (own.resources + waiter.resources).dominantShare(of: capacity)
         var equals = rivals(of: key).filter { rival in
             rival.runTime >= runTimeMin && !rival.isStopping
+                && !spared.contains(rival.key.submitter)
                 && !lower.contains { $0.id == rival.id }
         }
         for index in equals.indices { equals[index].ground = .share }

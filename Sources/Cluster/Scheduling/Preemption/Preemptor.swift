@@ -25,6 +25,7 @@ struct Preemptor: Sendable {
     let timing: PreemptionTiming
     private let mutation: NodeMutation?
     private var borrowers: [TaskID: Loan] = [:]
+    var recent = RecentPreemptions()
     private var request: Request?
     /// No look comes before this, unless room is freed.
     private var nextLook = Instant.zero
@@ -53,7 +54,8 @@ struct Preemptor: Sendable {
         PreemptionRules(
             running: containers.map { Victim($0, overuse: stealer.overuse(of: $0.id), at: now) },
             borrowers: borrowers, stealer: stealer, holders: holders, table: table,
-            runTimeMin: timing.runTimeMin, mutation: mutation)
+            runTimeMin: timing.runTimeMin, recent: recent, truceStart: now + (.zero - timing.truce),
+            mutation: mutation)
     }
 
     // MARK: Events
@@ -133,6 +135,10 @@ struct Preemptor: Sendable {
     ) -> [Request] {
         let (stealer, key) = (rules.stealer, rules.stealer.queue.keys[line])
         guard let freed = rules.freeable(for: key) else { return [] }
+        // Shares and truces decide whether a loan can be ended, and change without an event here.
+        if borrowers.values.contains(where: { $0.key == key }) {
+            nextDeadline.bringForward(to: now + timing.shareInterval)
+        }
         var due: [(place: Int, waiter: StealQueue.Candidate)] = []
         var (count, wake) = (0, nextDeadline)
         stealer.queue.queues[line].scanWindow(fitting: stealer.room(freeing: freed)) { waiter in

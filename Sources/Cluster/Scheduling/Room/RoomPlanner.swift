@@ -36,4 +36,13 @@ struct RoomPlanner: Sendable {
         let blocked = keepers.forecast(for: record, on: member)?.blockedTime ?? .zero
         stealer.limitBackfill(to: now + blocked)
     }
+
+    /// Whether a batch must end before a task, which may overtake a line that its first task did not.
+    func needsLook(at task: TaskID, after first: TaskID, _ stealer: Stealer) -> Bool {
+        let queue = stealer.queue
+        guard queue.key(of: task) != queue.key(of: first), queue.key(of: task) != .closing
+        else { return false }
+        let room = stealer.room(freeing: .zero)
+        return stealer.favored == nil && queue.queues.contains { !$0.mayFit(within: room) }
+    }
 }
