@@ -17,7 +17,7 @@ parameters:
   warmup: 0.5
   probe_scale: 30
 sweeps:
-  nodes: [5, 20, 50, 300]
+  nodes: [5, 50, 300]
 policies: [proportional, centralEASY, centralEASY(shares=yes), centralEASY(pack=yes), central]
 baseline: centralEASY
 seeds: 3

@@ -12,7 +12,7 @@ parameters:
   service: lognormal(sigma=0.3)
   timeouts: 3
   load: 0.8
-  tasks: 400
+  tasks: 300
   probe_scale: 30
 sweeps:
   nodes: [5, 20]
