@@ -29,6 +29,9 @@ struct OutboundNetworkTests {
                     ["run", "--network", "outbound"] + extra + Self.fetch + [Self.page])
                 #expect(reply.output == "hello\n", "\(extra): \(reply.errors)")
             }
+            let daemon = try #require(await node.processID)
+            let mounts = try String(contentsOfFile: "/proc/\(daemon)/mounts", encoding: .utf8)
+            #expect(mounts.contains("resolv.conf "), "the helper has unmounted the node's files")
             let local = "http://127.0.0.1:8080/hello"
             let own = try await Program.run(
                 entrance[0], entrance.dropFirst() + Self.fetch + [local])
@@ -138,7 +141,9 @@ struct OutboundNetworkTests {
         let entrance =
             network.entrance(to: 0) + [
                 "/usr/bin/unshare", "--mount", "/bin/sh", "-c",
-                #"mount --bind "$0" /etc/resolv.conf && exec "$@""#, "\(folder.path)/resolver",
+                // Mounts are shared, as under systemd.
+                #"mount --bind "$0" /etc/resolv.conf && mount --make-rshared / && exec "$@""#,
+                "\(folder.path)/resolver",
             ]
         let servers = [
             [

@@ -68,8 +68,10 @@ package enum OutboundNetwork {
         let log = open(logPath, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard log >= 0 else { throw Files.failure("create", logPath) }
         defer { close(log) }
+        // In a mount namespace of the launcher's: the sandbox of slirp4netns unmounts everything, and
+        // that would spread to the node's shared mounts, which under systemd are all.
         let arguments = [
-            "--nice", "--detach", "--here", path, "--configure", "--mtu=65520", "--cidr=\(subnet)",
+            "--nice", "--detach", "--", path, "--configure", "--mtu=65520", "--cidr=\(subnet)",
             "--disable-host-loopback", "--enable-sandbox", "--enable-seccomp", "--exit-fd=0",
             "--ready-fd=3", "--netns-type=path", namespace, "tap0",
         ]
