@@ -142,7 +142,9 @@ extension World {
         }
         guard mustBeWhole, !checker.isCollected(array ?? id.task), !treeChecker.wasAnyNearlyFull,
             let tree = outputChecker.outputs(of: id.task)?.log?.digest,
-            machines.contains(where: { $0.blobs.has(tree) })
+            machines.contains(where: { $0.blobs.has(tree) }),
+            // A task that was acknowledged with one copy is gone with that disk.
+            machines.contains(where: { $0.node?.ask { $0.spec(of: array ?? id.task) } != nil })
         else { return }
         checker.fail("\(machine.name) did not return the whole log of \(id): \(reply)", at: now)
     }
