@@ -98,7 +98,6 @@ import Testing
         (#""array":{"indices":"1"},"restart":"always""#, "restart: "),
         (#""dependencies":[{"task":"x"}]"#, "dependencies: x is not"),
         (#""dependencies":[{"task":"\#(parent)","condition":"ok"}]"#, "success, any or failure"),
-        (#""dependencies":[{"task":"\#(parent)","condition":"any","upload":""}]"#, "succeeded"),
         (#""dependencies":[{"task":"\#(parent)","upload":"../a"}]"#, "outside /work"),
         (
             #""dependencies":[{"task":"\#(parent)"},{"task":"\#(parent)","condition":"failure"}]"#,

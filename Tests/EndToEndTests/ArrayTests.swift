@@ -76,7 +76,8 @@ struct ArrayTests {
             #"""
             client run --name piped --array 1-100000 --max-parallel 1 echo line | head -1
             exits 143 client wait piped
-            env --default-signal=INT client run --name stopped --array 1-9 --max-parallel 1 sleep 600 &
+            env --default-signal=INT client run --id-file id --name stopped --array 1-9 --max-parallel 1 sleep 600 &
+            await test -s id
             await sh -c 'client list --name stopped | grep -q "1 running"'
             kill -INT $!
             exits 143 wait $!
