@@ -75,11 +75,12 @@ import Testing
         large.resources.memoryBytes = 3 << 30
         let named = try start(large, 2, on: &rig)
         kill(id, because: .displaced, using: bytes, on: &rig)
+        rig.run(for: .seconds(10))
+        // Until room is kept for it, as for any large task, its wait holds up no task that fits.
+        let small = try start(uncapped(), 3, on: &rig)
         rig.run(for: .seconds(120))
         #expect(rig.node.task(Self.task(1))?.state == .queued)
         #expect(rig.creates(of: Self.task(1)).count == 1)
-        // Its wait holds up no task that fits.
-        let small = try start(uncapped(), 3, on: &rig)
         for ended in [small, named] { rig.step(.container(ended, .exited(ExitStatus(code: 0)))) }
         rig.run(for: .seconds(5))
         #expect(rig.creates(of: Self.task(1)).count == 2)

@@ -67,7 +67,8 @@ import Testing
         let result = World.study(study, by: .proportional())
         #expect(result.violation == nil)
         #expect(result[.makespan] > 600)
-        #expect((60...200).contains(result[.waitMax]))
+        // Room is kept for it after 30 s.
+        #expect((30...100).contains(result[.waitMax]))
         #expect(result[.waitP50] < 1)
     }
 

@@ -6,6 +6,7 @@ import Raft
 /// Measures what a machine keeps, by name.
 ///
 /// The IDs in `CollectedTasks` are left out: that ring has a fixed bound, but fills only after 65,536 tasks.
+/// So is the history of use, which fills after 60 days.
 enum StateSize {
     private static let idSizeBytes = 16
 
@@ -34,6 +35,9 @@ enum StateSize {
     private static func valueCount(in value: Any) -> Int {
         let leaves: [Any.Type] = [[UInt8].self, Wide128.self, CollectedTasks.self, RaftEngine.self]
         if leaves.contains(where: { $0 == type(of: value) }) { return 1 }
-        return Mirror(reflecting: value).children.reduce(1) { $0 + valueCount(in: $1.value) }
+        return Mirror(reflecting: value).children.reduce(1) { count, child in
+            let isUse = child.label == "history" && "\(type(of: child.value))" == "UseHistory"
+            return count + (isUse ? 1 : valueCount(in: child.value))
+        }
     }
 }
