@@ -14,6 +14,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 MIB = 1 << 20
 counts = {"flooded": 0, "heard": 0}
@@ -35,6 +36,7 @@ def answer(link: socket.socket) -> None:
             link.shutdown(socket.SHUT_WR)
             counts["heard"] = sum(map(len, pieces(link)))
         elif command == "flood":
+            counts["flooded"] = 0
             while True:
                 link.sendall(bytes(MIB))
                 counts["flooded"] += MIB
@@ -118,14 +120,16 @@ def half_closed() -> None:
 
 def stalled() -> None:
     """A reader that takes nothing stops its writer, and nobody else."""
+    # Each of the four connections on the way may fill the kernel's buffers at both its ends.
+    settings = (Path(f"/proc/sys/net/ipv4/tcp_{side}mem").read_text() for side in "rw")
+    buffered_max = 4 * sum(int(text.split()[-1]) for text in settings) + 16 * MIB
     with connect("flood") as link:
         link.recv(1)
         before, flooded = -1, 0
         while flooded != before or flooded == 0:
             time.sleep(0.5)
             before, flooded = flooded, int(ask("flooded"))
-            # The kernel's buffers on the way take up to about 40 MiB.
-            assert flooded < 100 * MIB, flooded
+            assert flooded < buffered_max, flooded
         with link.makefile("rb") as rest:
             assert len(rest.read(flooded + 8 * MIB)) == flooded + 8 * MIB
 
