@@ -119,7 +119,7 @@ extension World {
                 return
                     "\(machine.name) keeps \(intervalCount) intervals of births of array \(job.id)"
             }
-            guard machine.isLeader else { continue }
+            guard machine.isLeader, machine.lifeOfLeaderNews == machine.life else { continue }
             let entries = node.lockReplica.births.filter { $0.origin == origin }
             if entries.contains(where: { !staying.contains(Int($0.sequence) - 1) }) {
                 return "the lock keeps \(entries.count) entries of array \(job.id)"

@@ -54,6 +54,8 @@ final class Machine {
     var answersDue: Int64 = 0
     /// Whether it says that it leads the lock's voters.
     var isLeader = false
+    /// The life in which it said so: one that restarts without a vote never takes it back.
+    var lifeOfLeaderNews: UInt64 = 0
     /// In which life it last measured each stage of an attempt.
     var stageLives: [AttemptStage: [ContainerID: UInt64]] = [:]
     /// The log index whose table was last compared.

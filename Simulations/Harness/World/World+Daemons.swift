@@ -24,7 +24,6 @@ extension World {
         machine.life += 1
         machine.startedAt = now
         machine.spinCount = 0
-        machine.isLeader = false
         machine.committedSeen = FencingToken(generation: 0, index: 0)
         trace.note(
             "\(machine.name) starts (\(origin), boot \(boot.bootID), "

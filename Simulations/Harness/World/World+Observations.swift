@@ -45,6 +45,7 @@ extension World {
             counts.lapses += 1
         case .lockLeader(let leader):
             machine.isLeader = leader != nil && leader == machine.node?.id
+            machine.lifeOfLeaderNews = machine.life
         case .notice(.error, let text):
             if text.contains("this node's key"), !wasCopyAround {
                 checker.fail(
