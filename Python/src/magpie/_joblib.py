@@ -1,6 +1,7 @@
 """The joblib backend "magpie": the calls of a `Parallel` become one array."""
 
 import contextlib
+import math
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future as BaseFuture
@@ -112,11 +113,11 @@ class Backend(ParallelBackendBase):  # type: ignore[misc]
                 return
             self._executor = self._executor or Executor(self._n_jobs, **self._options)
             self._unfinished += len(waiting)
-            self._executor.start(
-                [call for call, _ in waiting],
-                [future for _, future in waiting],
-                self._executor.chunksize(len(waiting), _MEMBERS_PER_SLOT),
-            )
+            size = self._executor.chunksize(len(waiting), _MEMBERS_PER_SLOT)
+            # Neighbours in a grid cost about the same, so they are dealt out among the members.
+            count = math.ceil(len(waiting) / size)
+            dealt = [item for first in range(count) for item in waiting[first::count]]
+            self._executor.start([call for call, _ in dealt], [future for _, future in dealt], size)
 
 
 def register() -> None:
