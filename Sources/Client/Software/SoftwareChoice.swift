@@ -34,7 +34,7 @@ struct SoftwareChoice {
         let top = files.here ? folder : sources.first(where: \.destination.isRoot)?.path
         project = top.flatMap { LocalPath($0).resolved }
         uploads = sources.map { "\(TaskFiles.directory)/\($0.destination)" }
-        // Whoever names an image means its programs.
+        // With an image, the command is one of the image's programs.
         let hasOwnRoot = spec.image != nil || spec.rootfs != nil
         let searchPath = variables["PATH"]?.fields(separatedBy: ":") ?? []
         command = LocalCommand(

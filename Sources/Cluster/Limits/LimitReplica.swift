@@ -4,7 +4,7 @@ import Model
 enum LimitMessage: Hashable, Sendable {
     /// The sender's table has this fingerprint.
     case offer(fingerprint: UInt64)
-    /// Rows of the sender's table; whoever is asked for its own answers with all of them.
+    /// Rows of the sender's table; a receiver that is asked for its rows replies with all of them.
     case rows([LimitTable.Row], wantsYours: Bool)
 }
 

@@ -70,7 +70,7 @@ final class FolderActivity: Sendable {
         }
     }
 
-    /// A file that was replaced, or has shrunk, was opened anew.
+    /// A file that was replaced, or has shrunk, was reopened.
     private func follow(
         _ open: [TreePath: FileStatus], at now: ContinuousClock.Instant, _ history: inout History
     ) -> OpenFileRecord {
