@@ -32,6 +32,7 @@ package struct Node: Sendable {
     var arrays: TaskArrays
     var sweep = CollectionSweep()
     var schedules: Schedules
+    var ranks: TaskRanks
     var gate: StartGate
     var supervisor: ContainerSupervisor
     var checkpoints: CheckpointTaker
@@ -92,6 +93,7 @@ package struct Node: Sendable {
         scheduler = Scheduler(node: id, configuration: configuration, restored: table.records)
         arrays = TaskArrays(node: id, configuration, table, at: now)
         schedules = Schedules(configuration, table, at: now)
+        ranks = TaskRanks(configuration)
         gate = StartGate(node: id, configuration)
         supervisor = ContainerSupervisor(inheriting: boot.containers, configuration)
         lease = LeaseKeeper(
@@ -125,6 +127,7 @@ package struct Node: Sendable {
         if schedules.hasWork, !isSuspended {
             perform(schedules.step(table, scheduleContext(at: now)), at: now, emit: emit)
         }
+        if ranks.hasWork, !isSuspended { advanceRanks(at: now, emit: emit) }
         if scheduler.stealer.isPassNeeded {
             claimTasks(at: now, emit: emit)
             perform(scheduler.announceRoom(arrays, membership, at: now), at: now, emit: emit)
@@ -149,6 +152,7 @@ package struct Node: Sendable {
         next.bringForward(to: scheduler.nextDeadline)
         next.bringForward(to: arrays.nextDeadline)
         next.bringForward(to: schedules.nextDeadline)
+        next.bringForward(to: ranks.nextDeadline)
         return next
     }
 
@@ -189,6 +193,7 @@ package struct Node: Sendable {
         case .timeZone(let name, let rules):
             perform(schedules.loaded(name, rules, at: now), at: now, emit: emit)
         case .systemFilesChecked(let missing): systemFilesChecked(missing, at: now, emit: emit)
+        case .portFound(let id, let port): ranks.found(port: port, for: id, at: now)
         case .pressure(let pressure): scheduler.pressureReported(pressure)
         case .housekeeping: keepHouse(at: now, emit: emit)
         case .containersMeasured(let uses):
@@ -218,6 +223,7 @@ package struct Node: Sendable {
         }
         if isDue(clock.agreement.nextStep) { checkClocks(at: now, emit: emit) }
         if isDue(scheduler.nextDeadline) { scheduler.wake() }
+        if isDue(ranks.nextDeadline) { ranks.wake(at: now) }
         arrays.deadlineReached(at: now)
     }
 
@@ -233,6 +239,7 @@ package struct Node: Sendable {
         if sweep.isDue(table, lock, at: now) { reportCollected(at: now, emit: emit) }
         let lost = ReleasedClaims.markLost(scheduler.holders, table, membership, lock)
         perform(lost, at: now, emit: emit)
+        perform(ranks.keepHouse(table, at: now), at: now, emit: emit)
         sendFutureMessages(at: now, emit: emit)
     }
 
@@ -350,7 +357,8 @@ package struct Node: Sendable {
         scheduler.limit(to: limitLedger.allowances)
         guard
             var round = scheduler.beginRound(
-                mayAsk: mayAsk, mayClaim: lifecycle.takesWork, supervisor, arrays, table,
+                mayAsk: mayAsk, mayClaim: lifecycle.takesWork, supervisor, arrays, ranks.gatherings,
+                table,
                 membership, clock.wall, at: now)
         else { return }
         while let close = scheduler.advance(&round, arrays, table, membership, localInputs, at: now)

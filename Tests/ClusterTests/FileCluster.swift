@@ -259,6 +259,7 @@ final class FileCluster {
         case .readLog(let read, _, _, _), .logCopy(_, .read(let read, _)):
             events.append((index, .logRead(read, nil)))
         case .loadTimeZone(let name): events.append((index, .timeZone(name, machine.zones[name])))
+        case .findPort(let id): events.append((index, .portFound(id, 20_000)))
         case .checkSystemFiles(let paths):
             let missing = paths.filter { !machine.systemFiles.contains($0) }
             events.append((index, .systemFilesChecked(missing: missing)))

@@ -175,7 +175,9 @@ package struct Checker: Sendable {
         case nil, .outOfMemory, .filledDisk, .tooManyProcesses:
             exitCodes[id.task, default: []].insert(exit.code)
         case .timedOut: timedOutCodes[id.task, default: []].insert(exit.code)
-        case .canceled, .handedBack, .drained, .withdrawn, .forfeited, .preempted: break
+        case .canceled, .handedBack, .drained, .withdrawn, .forfeited, .preempted, .ranksEnded,
+            .orphaned, .abandoned:
+            break
         }
         completions[id.task, default: 0] += 1
     }

@@ -314,6 +314,9 @@ package final class World {
         case .loadTimeZone(let name):
             let event = NodeEvent.timeZone(name, zoneRules(named: name))
             queue.insert(.tell(machine.index, life: machine.life, event), at: now + 1_000_000)
+        case .findPort(let id):
+            queue.insert(
+                .tell(machine.index, life: machine.life, .portFound(id, 20_000)), at: now + 1_000)
         case .checkSystemFiles(let paths): checkSystemFiles(paths, on: machine)
         case .keepKey:
             break  // Nobody renews a key in this world.

@@ -162,7 +162,7 @@ struct TreeIndex: Sendable {
     {
         let (task, references) = (record.id, found.map(\.reference))
         guard references != entries[task]?.references ?? [] else { return [] }
-        let owner = record.spec.owningArray ?? task
+        let owner = record.spec.owningArray ?? record.spec.owningTask ?? task
         var changed: [BlobDigest] = []
         for (reference, node, end) in found {
             let time = end ?? record.closed ?? record.submitted

@@ -65,8 +65,8 @@ struct DependencyGraph: Sendable {
     /// A record has changed, or was collected.
     mutating func update(_ task: TaskID, _ record: TaskRecord?, _ table: TaskTable) -> Changes {
         var changes = Changes()
-        if let array = record?.spec.owningArray {
-            if lackingResults.contains(array) { decideEdges(of: array, table, &changes) }
+        if let owner = record?.spec.owningArray ?? record?.spec.owningTask {
+            if lackingResults.contains(owner) { decideEdges(of: owner, table, &changes) }
             return changes
         }
         let wanted = record?.outcome == nil ? record?.spec.dependencies ?? [] : []

@@ -38,10 +38,8 @@ struct ParentOutputs {
                 if outcome.kind != .complete {
                     imported.checkpoint = take(checkpointOf: parent, for: path)
                 }
-                if imported.checkpoint.map({ path.isAtOrBelow($0.folder) }) != true,
-                    let tree = try take(outcome.reason.outputs, parent.id)
-                {
-                    imported.parts = [OutputPart(tree: tree)]
+                if imported.checkpoint.map({ path.isAtOrBelow($0.folder) }) != true {
+                    imported.parts = try parts(of: parent, outcome, table)
                 }
             }
             imports.append(imported)
@@ -59,8 +57,27 @@ struct ParentOutputs {
     ///
     /// An array's close may arrive before its summary and its pages.
     static func areKnown(of parent: TaskRecord, _ table: TaskTable) -> Bool {
-        guard let array = parent.spec.array else { return true }
+        guard let array = parent.spec.array else { return table.hasRankResults(of: parent) }
         return ChunkResults(of: parent.id, table).count >= array.chunkCount
+    }
+
+    /// The files of a task that is no array: its own, and those of its other ranks.
+    private mutating func parts(of parent: TaskRecord, _ outcome: TaskOutcome, _ table: TaskTable)
+        throws(Failure) -> [OutputPart]
+    {
+        var all = [outcome.reason.outputs]
+        if let attempt = outcome.reason.rankZero {
+            all += parent.otherRanks.map {
+                table.rank($0, of: parent.id)?.row(serving: attempt)?.outputs
+                    ?? AttemptOutputs(failure: "rank \($0) was removed from the history")
+            }
+        }
+        var parts: [OutputPart] = []
+        for (number, outputs) in all.enumerated() {
+            guard let tree = try take(outputs, parent.id) else { continue }
+            parts.append(OutputPart(tree: tree, firstIndex: all.count > 1 ? UInt32(number) : nil))
+        }
+        return parts
     }
 
     /// The files of an array that the parent is a retry of, with those of all its complete members.

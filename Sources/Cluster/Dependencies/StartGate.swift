@@ -95,6 +95,12 @@ struct StartGate: Sendable {
         }
     }
 
+    /// Closes a rank whose task has ended; the node that ended the task goes first.
+    mutating func close(rank: TaskID, isFirst: Bool, _ ring: CandidateRing, at now: Instant) {
+        let wait = min(StartGate.closeWait * (2 + ring.place(for: rank)), StartGate.closeWaitMax)
+        closes.add(rank, due: isFirst ? now : now + wait)
+    }
+
     /// A peer asks for a hold; it gets no answer when there is no room for one.
     mutating func hold(
         _ selection: CancelSelection, for peer: NodeID, _ table: TaskTable, at now: Instant
@@ -197,6 +203,8 @@ struct StartGate: Sendable {
         if record.spec.array != nil {
             // An array whose chunks may have started elsewhere is stopped chunk by chunk.
             guard case .never = verdict else { return .forget }
+        } else if record.isRank {
+            outcome = RankCloser.outcome
         } else if record.isCancelRequested {
             outcome = TaskOutcome(kind: .canceled)
         }

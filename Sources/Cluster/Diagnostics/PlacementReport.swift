@@ -37,7 +37,7 @@ struct PlacementReport {
         var nodes: [(name: String, reasons: [Ineligibility])] = []
         for member in reachable {
             let reasons = obstacles(on: member)
-            guard !reasons.isEmpty else { return nil }
+            guard !reasons.isEmpty else { return lackOfNodes }
             nodes.append((member.name, reasons))
         }
         guard !nodes.isEmpty else { return nil }
@@ -62,6 +62,26 @@ struct PlacementReport {
             .noEligibleNode, "no available node can run the task (\(summary.reason))",
             remedy: (remedies + ["cancel the task, which stays queued until then"])
                 .joined(separator: "; or "))
+    }
+
+    /// Why the members that can run a task are too few for its ranks.
+    private var lackOfNodes: WaitReason? {
+        guard record.spec.leadsRanks else { return nil }
+        let nodes = reachable.map { (name: $0.name, reasons: obstacles(on: $0)) }
+        let unable = nodes.filter { !$0.reasons.isEmpty }
+        let count = nodes.count - unable.count
+        guard count < record.spec.rankCount else { return nil }
+        let summary = ObstacleSummary(unable)
+        let dead = members.filter { $0.state == .dead }.map(\.name).sorted()
+        let remedies =
+            (dead.isEmpty ? [] : ["start \(Self.list(dead))"]) + summary.remedies + [
+                "add nodes", "cancel the task, which stays queued until then, and ask for fewer",
+            ]
+        return WaitReason(
+            .noEligibleNode,
+            "the task needs \(record.spec.rankCount) nodes, and only \(count) can run it"
+                + (unable.isEmpty ? "" : " (\(summary.reason))"),
+            remedy: remedies.joined(separator: "; or "))
     }
 
     /// Why a task that never ran may wait for ever: only members that do not say so might run it.

@@ -28,6 +28,7 @@ struct QueuePosition {
         /// An array counts as its queued members, and its chunks' rows as nothing.
         func waitingCount(_ record: TaskRecord) -> Int {
             guard record.state == .queued, !record.isCancelRequested, !record.isPart,
+                !record.isRank,
                 record.spec.schedule == nil, !gate.holdsBack(record)
             else { return 0 }
             guard let array = arrays.report(record.id) else { return 1 }

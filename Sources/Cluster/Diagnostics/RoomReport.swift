@@ -32,7 +32,8 @@ struct RoomReport {
         guard let other = members.lazy.compactMap(rival).first else { return nil }
         let keepers = members.filter { rival(on: $0)?.id == other.id }
         return WaitReason(
-            .keptRoom, "room is kept on \(names(keepers)) for task \(other.id), which comes first",
+            .keptRoom,
+            "room is kept on \(names(keepers)) for task \(other.spec.owningTask ?? other.id), which comes first",
             remedy: "wait for that task to start; a task with --preemptible, or with a --timeout "
                 + "that ends before the room is free, may use the room meanwhile",
             timeLeft: timeUntilRoom(for: other, on: keepers))

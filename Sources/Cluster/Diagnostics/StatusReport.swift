@@ -68,7 +68,8 @@ enum StatusReport {
         return status
     }
 
-    private static func attempt(
+    /// One attempt.
+    static func attempt(
         _ row: AttemptRow, of record: TaskRecord, _ membership: Membership
     ) -> AttemptStatus {
         let isOvertaken =

@@ -18,6 +18,7 @@ package struct WaitReport {
     let gate: StartGate
     let clock: NodeClock
     let limits: LimitReport
+    let ranks: RankReport
     let takesWork: Bool
     let ownTroubles: [NodeTrouble]
     let stuckCount: Int
@@ -54,7 +55,7 @@ package struct WaitReport {
         }
         guard record.state == .queued else {
             return absentHolder(of: record) ?? cutOffHolder(of: record)
-                ?? placement(of: record).preparation
+                ?? ranks.wait(of: record) ?? placement(of: record).preparation
         }
         if record.isCancelRequested { return outage }
         let placement = placement(of: record)
@@ -64,6 +65,7 @@ package struct WaitReport {
         ]
         if let wait = WaitReason(allOf: blocked) ?? arrayWait(of: record) { return wait }
         guard placement.arrayObstacle == nil else { return nil }
+        if let wait = ranks.rivalry(of: record) { return wait }
         return placement.missingFiles ?? delay(of: placement.record)
             ?? (configuration.takesTasks ? missingLease : nil)
             ?? limitWait(of: placement) ?? doubt(about: record, placement) ?? placement.roomOrTurn
@@ -95,6 +97,7 @@ package struct WaitReport {
     func status(of record: TaskRecord) -> TaskStatus {
         var status = StatusReport.task(record, membership)
         status.waitsFor = standingWait(of: record)?.reason
+        if record.spec.leadsRanks { status.ranks = ranks.statuses(of: record) }
         if !record.spec.dependencies.isEmpty {
             status.dependencies = dependencies(of: record).statuses
         }
@@ -107,7 +110,10 @@ package struct WaitReport {
     // MARK: Standing waits
 
     private func standingWait(of record: TaskRecord) -> WaitReason? {
-        guard record.state == .queued else { return absentHolder(of: record) }
+        guard record.state == .queued else {
+            return absentHolder(of: record)
+                ?? (record.state.isTerminal ? nil : ranks.wait(of: record))
+        }
         return WaitReason(allOf: [dependencies(of: record).wait, outage]) ?? arrayWait(of: record)
     }
 
@@ -174,7 +180,8 @@ package struct WaitReport {
         let record = placement.record
         guard record.state == .queued, placement.arrayObstacle == nil else { return nil }
         return limits.obstacle(
-            to: record.spec, needing: record.demand(on: membership.id, membership))
+            to: record.spec,
+            needing: record.spec.total(record.demand(on: membership.id, membership)))
     }
 
     /// A limit that a queued task exceeds together with its submitter's running ones.
@@ -182,7 +189,8 @@ package struct WaitReport {
         let record = placement.record
         guard record.state == .queued else { return nil }
         return limits.wait(
-            of: record.spec, needing: record.demand(on: membership.id, membership),
+            of: record.spec,
+            needing: record.spec.total(record.demand(on: membership.id, membership)),
             at: now.map(clock.wall.time))
     }
 

@@ -27,6 +27,11 @@ enum Adoption {
         var allocation = Allocation(adopting: container, row, record.spec, context)
         allocation.claim.spec.checkpoint?.start = record.lastCheckpoint(of: row)
         allocation.claim.preemptionCount = record.preemptionCount(before: id.token)
+        if record.spec.ranks != nil {
+            allocation.claim.rank = RankDuty(
+                serving: row.reason.rankZero ?? id.token,
+                of: table.record(record.spec.owningTask ?? id.task))
+        }
         // It may hold more devices than it asked for, if its record was unreadable.
         allocation.claim.spec.resources.counts =
             mutation.isOn(.forgetsInheritedCounts)

@@ -14,6 +14,8 @@ struct Claim: Sendable {
     var preemptionCount: UInt32 = 0
     /// The containers that must end before its own is created.
     var preemptions: [Preemption] = []
+    /// What it waits for as a rank; `nil` without `--nodes`.
+    var rank: RankDuty?
 }
 
 /// A claim that this node holds, and the state of the container that runs under it.
@@ -80,7 +82,7 @@ struct Allocation: Sendable {
     /// One that a forced drain stops for good keeps its outputs.
     var isHandedBack: Bool {
         endCause == .handedBack || endCause == .withdrawn || endCause?.preemptor != nil
-            || (endCause == .drained || endCause == .displaced) && runsAgain(after: .loss)
+            || [.drained, .displaced, .orphaned].contains(endCause) && survivesLoss
     }
 
     /// Takes in what the runner tells about a container besides its steps.
@@ -107,7 +109,7 @@ struct Allocation: Sendable {
     }
 
     /// Starts the periodic checkpoints, if the task has any.
-    var checkpointing: [Action] { spec.checkpoint == nil ? [] : [.checkpoints(.begin(id, spec))] }
+    var checkpointing: [Action] { spec.takesCheckpoints ? [.checkpoints(.begin(id, spec))] : [] }
 
     /// Adds its parents' outputs to the task's inputs.
     mutating func take(_ outputs: ParentOutputs) {
@@ -130,7 +132,8 @@ struct Allocation: Sendable {
     /// wall clock as it is now, since it may have been set after the decision. The margin covers
     /// the imprecision of file times.
     func exitedBeforeDecision(by clock: WallClock) -> Bool {
-        guard let ended, let endDecided else { return false }
+        // Rank 0 waits for the others after its exit, and the decision was about them too.
+        guard let ended, let endDecided, !spec.leadsRanks else { return false }
         return clock.time(at: endDecided) - ended > .seconds(1)
     }
 }

@@ -54,7 +54,7 @@ struct AttemptEndings: Sendable {
         var allocation = allocation
         allocation.ended = min(allocation.ended ?? context.wallTime, context.wallTime)
         steps[id] = .storing(allocation, exit, nil)
-        if spec.checkpoint != nil, !mutation.isOn(.skipsFinalCheckpoint) {
+        if spec.takesCheckpoints, !mutation.isOn(.skipsFinalCheckpoint) {
             return markExit(of: id, table) + [.checkpoints(.finish(id, spec, exit))]
         }
         let needsMark = allocation.filesToKeep != nil || !context.isLeaseHeld
@@ -165,7 +165,8 @@ struct AttemptEndings: Sendable {
             case _ where !outputs.trees.isEmpty: .supervisor(.removeOnceStored(id))
             // If the cause could not be recorded, a restarted daemon would take the container's
             // exit for the program's own, or for a success.
-            case .forfeited, .handedBack, .drained, .withdrawn, .canceled, .timedOut, .preempted:
+            case .forfeited, .handedBack, .drained, .withdrawn, .canceled, .timedOut, .preempted,
+                .ranksEnded, .orphaned, .abandoned:
                 .container(id, .remove)
             }
         var outputs = outputs

@@ -23,6 +23,10 @@ enum AttemptReason {
 
     static let victimsLinger = "the tasks that were preempted for it have not ended"
 
+    static let rankStopped = "stopped with the other ranks"
+    static let rankOrphaned = "rank 0 was lost"
+    static let ranksAbandoned = "its ranks did not all start"
+
     static func gaveWay(to task: TaskID) -> String { "gave way to task \(task) before it started" }
 
     static func creationTimedOut(after limit: Duration) -> String {

@@ -33,7 +33,8 @@ struct AttemptReport {
 
     /// The program has exited, or could not be started.
     func exited(_ exit: ExitStatus, reason: String) -> Ending {
-        switch allocation.endCause {
+        if let ending = endingByRanks(exit) { return ending }
+        return switch allocation.endCause {
         case .forfeited:
             forfeited(reason: leaseReason)
         case .handedBack where allocation.phase == .creating:
@@ -59,13 +60,14 @@ struct AttemptReport {
             failed(exit, reason: AttemptReason.filledDisk)
         case .tooManyProcesses:
             failed(exit, reason: AttemptReason.tooManyProcesses)
-        case .outOfMemory, nil:
+        case .outOfMemory, .ranksEnded, .orphaned, .abandoned, nil:
             failed(exit, reason: reason)
         }
     }
 
     /// The container is gone, and its exit status with it.
     func vanished(reason: String) -> Ending {
+        if allocation.phase == .creating, let ending = endingByRanks(nil) { return ending }
         // The runner knows only that the guard has ended, and not that its deadline had come.
         let isGuardDue = context.guardDeadline.map { $0 <= context.now } ?? false
         let isFenced = allocation.isLeaseBound && allocation.started != nil && isGuardDue
@@ -81,7 +83,7 @@ struct AttemptReport {
         case .canceled:
             close(.canceled, exit: nil, reason: reason)
         case .timedOut, .handedBack, .drained, .outOfMemory, .displaced, .filledDisk,
-            .tooManyProcesses, nil:
+            .tooManyProcesses, .ranksEnded, .orphaned, .abandoned, nil:
             ended(.loss, as: .lost, exit: nil, reason: reason)
         }
     }
@@ -109,6 +111,24 @@ struct AttemptReport {
 
     // MARK: Endings
 
+    /// How a rank ends because of the others; `nil` if its own end counts.
+    private func endingByRanks(_ exit: ExitStatus?) -> Ending? {
+        switch (allocation.endCause, allocation.claim.rank?.verdict) {
+        case (.forfeited, _), (.canceled, _), (.handedBack, _), (.drained, _), (.withdrawn, _): nil
+        case (_, .abandoned(let reason, let backoff)): neverRan(reason: reason, backoff: backoff)
+        case (_, .failed(let exit, let reason, _)): failed(exit, reason: reason)
+        case (.abandoned, _): neverRan(reason: AttemptReason.ranksAbandoned, backoff: .zero)
+        case (_, .lost(let reason)): ended(.loss, as: .lost, exit: nil, reason: reason)
+        case (.orphaned, _) where allocation.phase != .creating:
+            ended(.loss, as: .lost, exit: nil, reason: AttemptReason.rankOrphaned)
+        case (.orphaned, nil), (.ranksEnded, nil):
+            close(
+                .canceled, exit: allocation.started == nil ? nil : exit,
+                reason: AttemptReason.rankStopped)
+        default: nil
+        }
+    }
+
     /// Whatever its exit code, the attempt is not counted, as if it had never run.
     private func preempted(for task: TaskID) -> Ending {
         guard allocation.started != nil else {
@@ -134,7 +154,7 @@ struct AttemptReport {
         let phase = end == .loss ? .lost : kind.phase
         return Ending(
             row: row(phase, exit: kind == .lost ? nil : exit, reason: reason),
-            settlement: release(after: end, backoff: end == .loss ? .zero : backoff))
+            settlement: release(after: end, backoff: end == .loss || isRank ? .zero : backoff))
     }
 
     /// The claim no longer belongs to this node, so the lock is not told.
@@ -146,10 +166,13 @@ struct AttemptReport {
 
     private func close(_ kind: TaskOutcome.Kind, exit: ExitStatus?, reason: String) -> Ending {
         let outcome = TaskOutcome(
-            kind: kind, exit: exit, reason: OutcomeReason(reason, outputs: outputs))
+            kind: kind, exit: exit,
+            reason: OutcomeReason(reason, outputs: outputs, rankZero: rankZero))
         return Ending(
             row: row(kind.phase, exit: exit, reason: reason),
-            settlement: .lock(.close(allocation.id.task, allocation.id.token, outcome)))
+            settlement: isRank
+                ? release(after: nil, backoff: .zero)
+                : .lock(.close(allocation.id.task, allocation.id.token, outcome)))
     }
 
     private func release(after end: AttemptEnd?, backoff: Duration) -> Action {
@@ -168,7 +191,7 @@ struct AttemptReport {
         row.exit = exit
         row.reason = OutcomeReason(
             AttemptReason.joining(reason, note: allocation.note, exit: exit), outputs: outputs,
-            start: hasRun || allocation.started != nil ? allocation.start : nil)
+            start: hasRun || allocation.started != nil ? allocation.start : nil, rankZero: rankZero)
         row.claimed = allocation.claimed
         row.started = allocation.started
         if phase.isTerminal {
@@ -180,6 +203,13 @@ struct AttemptReport {
         let write = Action.table(
             chunk.map { .writeChunkAttempt($0, row) } ?? .writeAttempt(id.task, row))
         return phase == .running || phase.isTerminal ? [write, .replicateLog(id)] : [write]
+    }
+
+    /// Whether this is a rank other than 0, which is released after every attempt.
+    private var isRank: Bool { allocation.spec.owningTask != nil }
+
+    private var rankZero: FencingToken? {
+        allocation.claim.rank.flatMap { isRank || $0.verdict?.isWhole == true ? $0.attempt : nil }
     }
 
     private var leaseReason: String {

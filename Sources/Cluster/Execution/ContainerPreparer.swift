@@ -45,7 +45,7 @@ struct ContainerPreparer: Sendable {
         }
         let actions =
             StageTimes.queued(allocation, table) + AttemptReport(allocation, context).row(.claimed)
-        guard claim.spec.checkpoint != nil else {
+        guard claim.spec.takesCheckpoints else {
             return .goesOn(actions + fetch(for: &allocation, context))
         }
         waits.hold(claim.id)
@@ -100,11 +100,24 @@ struct ContainerPreparer: Sendable {
             defer { allocation.claim.preemptions = [] }
             return room.begin(allocation.claim, grace: allocation.victimGrace, at: now)
         }
+        // A rank's variables name the nodes of all others.
+        if let ranks = allocation.spec.ranks, ranks.roster == nil {
+            allocation.claim.rank?.step = .prepared
+            return [.wakeRanks]
+        }
         allocation.isCreateRequested = true
         return [
             .timer(.supervisor(.creationOverdue(id)), due: now + allocation.creationTimeMax),
             .container(id, .create(allocation.spec, devices: devices.devices(of: id))),
         ]
+    }
+
+    /// Every rank has its node.
+    mutating func place(_ allocation: inout Allocation, in roster: Roster, at now: Instant)
+        -> Result
+    {
+        allocation.claim.spec.ranks?.roster = roster
+        return .goesOn(create(&allocation, at: now))
     }
 
     /// The tasks that were preempted for the claim have ended.
@@ -129,8 +142,11 @@ struct ContainerPreparer: Sendable {
     /// The container exists, and its row says where it begins: the daemon may not outlive the start.
     func created(_ allocation: inout Allocation, _ context: ExecutionContext) -> Result {
         allocation.isCreated = true
-        guard let resumption = allocation.resumption else { return .goesOn([]) }
-        allocation.start = resumption.start
+        // A rank's row tells rank 0 that it is ready.
+        guard allocation.resumption != nil || allocation.claim.rank != nil else {
+            return .goesOn([])
+        }
+        allocation.start = allocation.resumption?.start
         if mutation.isOn(.hidesCheckpointCaveat) { allocation.start?.caveat = nil }
         return .goesOn(AttemptReport(allocation, context).row(.starting))
     }
@@ -154,8 +170,9 @@ struct ContainerPreparer: Sendable {
     }
 
     /// A claim must end; returns whether it was still waiting, and so has no container.
-    mutating func abort(_ id: ContainerID) -> Bool {
-        waits.remove(id) || room.victims(of: id) != nil
+    mutating func abort(_ allocation: Allocation) -> Bool {
+        waits.remove(allocation.id) || room.victims(of: allocation.id) != nil
+            || allocation.awaitsRoster
     }
 
     /// A claim holds room, which it may have to give up.

@@ -19,6 +19,8 @@ extension ContainerSupervisor {
         indirect case preempt(Preemption)
         /// Create a container that waits for preempted ones, if they have ended.
         case createIfRoom(ContainerID)
+        /// Move a rank on.
+        indirect case rank(ContainerID, RankDuty.Order)
         /// Remove an exited container once its exit is on disk.
         case removeOnceStored(ContainerID)
         /// Go on with an exited program's outputs: this is its last checkpoint.

@@ -45,6 +45,7 @@ struct ContainerSupervisor: Sendable {
         case .startIfReady(let task): startIfReady(task, context, table)
         case .preempt(let preemption): preempt(preemption, context, table)
         case .createIfRoom(let id): createIfRoom(id, context)
+        case .rank(let id, let order): prepare(id) { $1.obey(order, &$0, context) }
         case .removeOnceStored(let id): reaper.add(id, table)
         case .checkpointTaken(let id, let last): endings.checkpointTaken(id, last, context)
         case .outputsStored(let id, let outputs): endings.stored(id, outputs, context)
@@ -60,6 +61,9 @@ struct ContainerSupervisor: Sendable {
     ) -> [Action] {
         guard !endings.isStoring(id) else { return [] }
         guard let allocation = live(id) else { return cleanUp(id, after: event) }
+        if allocation.claim.rank != nil, allocations[id]?.holdsBack(event) == true {
+            return [.wakeRanks]
+        }
         switch event {
         case .created:
             return [.scheduler(.containerCreated)] + prepare(id) { $0.created(&$1, context) }
@@ -109,6 +113,9 @@ struct ContainerSupervisor: Sendable {
     /// Takes a new offer; ends the waits of containers whose devices it may void, and returns them.
     mutating func devicesChanged(_ offer: DeviceOffer) -> [ContainerID] {
         preparer.devicesChanged(offer, users: claims { !$0.spec.resources.counts.isEmpty })
+            + claims {
+                $0.awaitsRoster && $0.phase == .creating && !$0.spec.resources.counts.isEmpty
+            }
     }
 
     /// Releases the claims whose inputs can't be fetched, and fails tasks that have waited too long.
@@ -154,13 +161,16 @@ struct ContainerSupervisor: Sendable {
 
     /// Whether the program has not ended, and its claim is not forfeited.
     func runsUnderClaim(_ id: ContainerID) -> Bool {
-        live(id).map { $0.endCause != .forfeited } ?? false
+        live(id).map { $0.endCause != .forfeited && $0.claim.rank?.exit == nil } ?? false
     }
 
     /// The claims whose allocation meets a condition, in order.
     func claims(where isIncluded: (Allocation) -> Bool = { _ in true }) -> [ContainerID] {
         allocations.values.filter(isIncluded).map(\.id).sorted()
     }
+
+    /// The ranks whose programs have not ended, and each rank 0 that waits for others; in order.
+    var liveRanks: [Allocation] { claims { $0.claim.rank != nil }.compactMap(live) }
 
     /// Whether a container may be alive on this machine that no session keeps.
     var hasUnleasedContainers: Bool {
@@ -248,6 +258,7 @@ struct ContainerSupervisor: Sendable {
         let id = allocation.id
         // A container that must end needs no row.
         if let cause = allocation.endCause { return kill(id, because: cause) }
+        guard !allocation.awaitsRanks else { return [] }
         guard !table.isStoring(task) || table.isRefused(task) else { return [] }
         guard context.isLeaseHeld || mutation.isOn(.startsUnchecked) else {
             // Nothing has run. Without a lease the claim is lost, or is handed back.
@@ -307,6 +318,7 @@ struct ContainerSupervisor: Sendable {
         allocation.endDecided = context.now
         allocations[id] = allocation
         return stopIfDecided(allocation, context, table)
+            + (allocation.claim.rank == nil ? [] : [.wakeRanks])
     }
 
     private mutating func stopIfDecided(
@@ -314,6 +326,7 @@ struct ContainerSupervisor: Sendable {
     ) -> [Action] {
         guard let cause = allocation.endCause else { return [] }
         let id = allocation.id
+        guard allocation.claim.rank?.exit == nil else { return [.container(id, .noteEnd(cause))] }
         let graceEnd = context.now + allocation.spec.grace
         switch allocation.phase {
         case .creating:
@@ -338,7 +351,7 @@ struct ContainerSupervisor: Sendable {
         _ allocation: Allocation, because cause: EndCause, _ context: ExecutionContext,
         _ table: TaskTable
     ) -> [Action] {
-        if preparer.abort(allocation.id) {
+        if preparer.abort(allocation) {
             let reason = AttemptReason.endedBeforeCreation
             return exited(allocation, ExitStatus(code: 125), failure: reason, context, table)
         }
@@ -372,7 +385,7 @@ struct ContainerSupervisor: Sendable {
         _ id: ContainerID, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
         guard let allocation = allocations[id], allocation.phase == .creating,
-            allocation.isCreateRequested
+            allocation.isCreateRequested, !allocation.awaitsRanks
         else { return [] }
         // The disk has neither stored nor refused the attempt.
         if allocation.isCreated { return end(id, because: .handedBack, context, table) }

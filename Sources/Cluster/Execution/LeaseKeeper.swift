@@ -108,7 +108,7 @@ struct LeaseKeeper: Sendable {
         row.phase = .lost
         row.exit = nil
         // The end time stays unknown: it may be long before another node took the task.
-        row.reason = OutcomeReason(AttemptReason.nodeRestarted, start: row.reason.start)
+        row.reason = row.reason.lost(AttemptReason.nodeRestarted)
         return row
     }
 

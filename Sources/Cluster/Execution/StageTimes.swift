@@ -19,7 +19,7 @@ enum StageTimes {
     /// A task does not wait for a node before its start time, or before its parents have ended.
     static func queued(_ allocation: Allocation, _ table: TaskTable) -> [Action] {
         let task = allocation.id.task
-        guard table.record(task)?.latestAttempt == nil,
+        guard table.record(task)?.latestAttempt == nil, allocation.spec.owningTask == nil,
             let record = table.record(allocation.spec.owningArray ?? task)
         else { return [] }
         var ready = max(record.submitted, record.spec.notBefore ?? record.submitted)

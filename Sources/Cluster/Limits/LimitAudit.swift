@@ -24,7 +24,7 @@ package struct LimitAudit {
         let specs = table.records.filter { $0.state == .claimed || $0.state == .running }.map(
             \.spec)
         return Dictionary(
-            specs.filter { !$0.isPreemptible }.map { ($0.submitter ?? "", $0.resources) },
+            specs.filter(\.isLimited).map { ($0.submitter ?? "", $0.total($0.resources)) },
             uniquingKeysWith: +)
     }
 
@@ -53,10 +53,11 @@ extension RunningNode {
             var asked: [String: Resources] = [:]
             for task in stealer.askedTasks {
                 guard let record = node.arrays.candidate(task, node.table), record.state == .queued,
-                    !record.spec.isPreemptible, stealer.key(of: task) != .closing
+                    record.spec.isLimited, stealer.key(of: task) != .closing
                 else { continue }
                 let submitter = record.spec.submitter ?? ""
-                asked[submitter] = (asked[submitter] ?? .zero) + record.spec.resources
+                asked[submitter] =
+                    (asked[submitter] ?? .zero) + record.spec.total(record.spec.resources)
             }
             return LimitAudit(
                 limits: node.limits.table, ledger: node.limitLedger, table: node.table, asked: asked

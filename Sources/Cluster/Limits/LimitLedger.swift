@@ -83,7 +83,7 @@ struct LimitLedger: Sendable {
     mutating func denied(_ record: TaskRecord, heldAs token: FencingToken, at now: Instant)
         -> [Action]
     {
-        guard allowances[record.spec.submitter ?? ""] != nil, !record.spec.isPreemptible,
+        guard allowances[record.spec.submitter ?? ""] != nil, record.spec.isLimited,
             record.state == .queued, token > record.latestAttempt?.token ?? .zero
         else { return [] }
         count(record, as: .presumed(until: now + Self.rowWait))
@@ -127,7 +127,8 @@ struct LimitLedger: Sendable {
             return
         }
         let entry = Entry(
-            submitter: record.spec.submitter ?? "", resources: record.spec.resources, basis: basis)
+            submitter: record.spec.submitter ?? "",
+            resources: record.spec.total(record.spec.resources), basis: basis)
         entries[record.id] = entry
         tasksBySubmitter[entry.submitter, default: []].insert(record.id)
         allowances.add(entry.resources, to: entry.submitter)
@@ -148,7 +149,7 @@ extension TaskRecord {
     /// The node on which the task uses resources that count against limits.
     fileprivate var countedHolder: NodeID? {
         let state = state
-        guard state == .claimed || state == .running, !spec.isPreemptible else { return nil }
+        guard state == .claimed || state == .running, spec.isLimited else { return nil }
         return latestAttempt?.node
     }
 }

@@ -33,6 +33,8 @@ struct Submission: Sendable {
             resolved.schedule?.start = first.start
             resolved.schedule?.repeatsAfter = first.repeatsAfter
         }
+        try resolved.checkRanks()
+        if resolved.ranks != nil { resolved.options.network = .host }
         try resolved.checkCheckpoints()
         if resolved.checkpoint != nil, resolved.files == nil {
             resolved.files = TaskFiles(inputs: nil)
@@ -43,6 +45,9 @@ struct Submission: Sendable {
         try Submission.validateArray(spec)
         try Submission.validate(spec)
         if known == nil, spec.array != nil, let cause = table.arrayRefusal(spec, id: task) {
+            throw Refusal(.overloaded, cause)
+        }
+        if known == nil, spec.ranks != nil, let cause = table.intervalRefusal {
             throw Refusal(.overloaded, cause)
         }
         guard known == nil || known == spec else {
@@ -139,7 +144,7 @@ extension TaskSpec {
         guard software == nil, schedule?.repeatsAfter == nil, due?.isRepeat != true else {
             return .release3
         }
-        guard !isPreemptible else { return .release3 }
+        guard !isPreemptible, ranks == nil else { return .release3 }
         let takesCheckpoint = dependencies.contains { $0.upload != nil && $0.condition != .success }
         guard checkpoint == nil, !takesCheckpoint else { return .release3 }
         guard options.network != .outbound else { return .release3 }

@@ -52,6 +52,12 @@ enum Action {
     case gate(StartGate.Command)
     case supervisor(ContainerSupervisor.Command)
     indirect case checkpoints(CheckpointCommand)
+    /// Have this node's ranks take their next step.
+    case wakeRanks
+    /// Close a rank whose task has ended.
+    case closeRank(TaskID, isFirst: Bool)
+    /// Report the end of rank 0's container, which has waited for the other ranks.
+    indirect case containerEnded(ContainerID, ContainerEvent)
     /// Serve a request again that has waited for the clock.
     indirect case serve(RequestID, ScheduleRequest)
     /// Look at a task again, after anything about it has changed.

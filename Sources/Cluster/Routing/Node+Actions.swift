@@ -44,6 +44,10 @@ extension Node {
         case .gate(let command): perform(gate.handle(command, table, at: now), at: now, emit: emit)
         case .supervisor(let command): supervisor(command, at: now, emit: emit)
         case .checkpoints(let command): perform(route(command, at: now), at: now, emit: emit)
+        case .wakeRanks: ranks.wake(at: now)
+        case .closeRank(let rank, let isFirst):
+            gate.close(rank: rank, isFirst: isFirst, scheduler.stealer.ring, at: now)
+        case .containerEnded(let id, let event): container(id, event, at: now, emit: emit)
         case .serve(let id, let request): serve(.schedule(request), id, at: now, emit: emit)
         case .reconsider(let task): reconsider(task, at: now, emit: emit)
         case .replicateLog(let id): perform(logs.replicate(id, at: now), at: now, emit: emit)

@@ -73,9 +73,11 @@ extension Node {
 
     /// Whether the lock has committed the task's end, as far as this node knows.
     ///
-    /// An array has ended once this node also has all its results: `endedChunks` is final then.
+    /// An array has ended once this node also has all its results: `endedChunks` is final then. So has
+    /// a task with ranks.
     package func hasEnded(_ id: TaskID) -> Bool {
-        arrays.report(id)?.hasEnded ?? (table.record(id)?.outcome != nil)
+        arrays.report(id)?.hasEnded
+            ?? (table.record(id).map { $0.outcome != nil && table.hasRankResults(of: $0) } == true)
     }
 
     /// A task's newest attempt, when the node with the output of this earlier one is unreachable.

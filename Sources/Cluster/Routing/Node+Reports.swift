@@ -14,7 +14,7 @@ extension Node {
         WaitReport(
             configuration: configuration, membership: membership, lock: lock, table: table,
             images: images, scheduler: scheduler, arrays: arrays, schedules: schedules, gate: gate,
-            clock: clock, limits: limitReport, takesWork: lifecycle.takesWork,
+            clock: clock, limits: limitReport, ranks: rankReport, takesWork: lifecycle.takesWork,
             ownTroubles: now.map(troubles) ?? [],
             stuckCount: supervisor.stuckCount, now: now,
             outage: QuorumLoss(diagnosing: lock, membership)?.wait ?? lock.recoveryWait(at: now))

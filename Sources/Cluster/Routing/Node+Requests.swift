@@ -31,6 +31,8 @@ extension Node {
         case .schedule(let request): try route(schedule: request, id, at: now)
         case .submit(let spec, let task, let ack):
             try submit(spec, as: task, ack: ack, for: id, at: now)
+        case .cancel(let task) where table.record(task)?.isRank == true:
+            throw Refusal(.invalid, "a rank can't be canceled alone; cancel its task")
         case .cancel(let task):
             try writes.cancel(
                 task, for: id, table, hasHandedOver: lifecycle.hasHandedOver,

@@ -17,6 +17,9 @@ extension Node {
             guard table.record(task)?.isTask != false else { break }
             reconsider(task, at: now, emit: emit)
             emit(.observe(.taskChanged(task)))
+            if let owner = table.record(task)?.spec.owningTask {
+                emit(.observe(.taskChanged(owner)))
+            }
         case .stored(let task, let copies):
             perform(writes.stored(task, copies: copies, table), at: now, emit: emit)
         case .storedLocally(let task):
@@ -68,6 +71,9 @@ extension Node {
             return
         }
         guard record.isTask else { return }
+        if record.spec.ranks != nil {
+            perform(ranks.changed(record, table, at: now), at: now, emit: emit)
+        }
         if record.spec.array != nil {
             return arrays.review(
                 task, gate.verdict(of: record), isHeldBack: gate.holdsBack(record),
@@ -84,6 +90,8 @@ extension Node {
                 return table(.writeAttempt(task, row), at: now, emit: emit)
             }
         }
+        // `advanceRanks` offers those.
+        guard !record.isRank else { return }
         let verdict = schedules.verdict(of: record, table, scheduleContext(at: now))
         guard arrays.admits(record), gate.mayOffer(record), verdict.obstacle == nil else {
             return scheduler.withdraw(task)
@@ -110,6 +118,7 @@ extension Node {
         scheduler.trackHolder(of: task, nil, at: now)
         perform(arrays.collected(task, at: now), at: now, emit: emit)
         schedules.collected(task)
+        perform(ranks.collected(task, table, at: now), at: now, emit: emit)
         index(task, at: now, emit: emit)
         perform(writes.collected(task, table), at: now, emit: emit)
         lock(.collected(births), at: now, emit: emit)

@@ -26,7 +26,7 @@ enum ReleasedClaims {
                 lock.hasReleased(ContainerID(task: task, token: row.token))
             else { continue }
             (row.phase, row.exit) = (.lost, nil)
-            row.reason = OutcomeReason(AttemptReason.nodeLost, start: row.reason.start)
+            row.reason = row.reason.lost(AttemptReason.nodeLost)
             actions.append(.table(.writeAttempt(task, row)))
         }
         return actions

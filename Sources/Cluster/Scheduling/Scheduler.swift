@@ -29,9 +29,10 @@ struct Scheduler: Sendable {
     struct Round {
         fileprivate var pass: Stealer.Pass
         fileprivate let mayClaim: Bool
+        fileprivate let gatherings: Gatherings
         fileprivate var batch: [AcquireRequest] = []
-        /// Whether it asks for a task that preempts others, and so for nothing else.
-        fileprivate var isPreempting = false
+        /// Whether it asks for nothing more: its last task preempts others, or has ranks.
+        fileprivate var isComplete = false
 
         /// Asks the lock for the gathered claims.
         var request: [Action] {
@@ -67,6 +68,7 @@ struct Scheduler: Sendable {
     private var preemptor: Preemptor
     private var announcer = RoomAnnouncer()
     private var planner = RoomPlanner()
+    private var rankTurn = RankTurn()
     /// When each claim that the lock has not answered yet was requested.
     private var requestTimes: [TaskID: Instant] = [:]
 
@@ -158,7 +160,9 @@ struct Scheduler: Sendable {
         _ record: TaskRecord, isSkipped: Bool = false, _ membership: Membership, at now: Instant,
         using random: inout SeededGenerator
     ) -> Bool {
-        let onlyCloses = record.isCancelRequested || record.state.isTerminal || isSkipped
+        let onlyCloses =
+            record.isCancelRequested || record.state.isTerminal || isSkipped
+            || record.endsWithRankZero
         guard isUnattended(record, membership), onlyCloses || mayRun(record.spec) else {
             withdraw(record.id)
             return false
@@ -175,6 +179,16 @@ struct Scheduler: Sendable {
         stealer.offer(record.id, resources: resources, key: key, at: now, generator: random.split())
         delay(record, onlyCloses: onlyCloses, membership, at: now)
         return !onlyCloses
+    }
+
+    /// Makes a rank the one that this node may claim, in place of any other.
+    mutating func offer(
+        _ offer: RankOffer?, _ table: TaskTable, _ membership: Membership, at now: Instant
+    ) {
+        let record = offer.flatMap { table.record($0.rank) }.flatMap {
+            $0.isRank && isUnattended($0, membership) ? $0 : nil
+        }
+        rankTurn.replace(with: offer, record, &stealer, membership, at: now)
     }
 
     /// Takes a task out of the queue.
@@ -211,18 +225,29 @@ struct Scheduler: Sendable {
     /// Without `mayClaim` the round only closes canceled tasks, which may have no other node to do it.
     mutating func beginRound(
         mayAsk: Bool, mayClaim: Bool, _ supervisor: ContainerSupervisor, _ arrays: TaskArrays,
+        _ gatherings: Gatherings,
         _ table: TaskTable, _ membership: Membership, _ clock: WallClock, at now: Instant
     ) -> Round? {
         if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
         if !mayClaim { stealer.giveUpRoom() }
         preemptor.rest()
+        let rank = mayClaim ? rankTurn.take(&stealer, at: now) : nil
         let shares = stealer.candidateCount > 1 ? holders.liveShares : holders.shares
         guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: shares, at: now) else {
             return nil
         }
-        var round = Round(pass: pass, mayClaim: mayClaim)
+        var round = Round(pass: pass, mayClaim: mayClaim, gatherings: gatherings)
         guard mayClaim else { return round }
+        if let rank, let record = table.record(rank.task) {
+            (round.batch, round.isComplete) = ([ask(for: rank, record, at: now)], true)
+            return round
+        }
+        func admits(_ task: TaskID) -> Bool {
+            RankTurn.admits(task, &stealer, gatherings, table, membership, at: now)
+        }
+        if let favored = stealer.favored, !admits(favored) { stealer.lookAgain() }
         let passed = stealer.passedTasks(in: pass, lead: preemptor.timing.roomWait, at: now)
+            .filter { admits($0.task) }
         // Only a pass that could claim something can give room away.
         if !passed.isEmpty || stealer.favored != nil && pass.topPriority != nil {
             let keepers = RoomKeepers(
@@ -237,9 +262,11 @@ struct Scheduler: Sendable {
         let waiter = preemptor.look(
             rules, priorityMin: pass.topPriority ?? .min, overdueAfter: pass.overdueAfter, arrays,
             membership, at: now)
-        if let waiter, let record = arrays.candidate(waiter.task, table) {
+        if let waiter, !admits(waiter.task) {
+            preemptor.denied(waiter.task, at: now)
+        } else if let waiter, let record = arrays.candidate(waiter.task, table) {
             round.batch = [ask(for: Stealer.Choice(waiter), record, at: now)]
-            round.isPreempting = true
+            round.isComplete = true
         }
         return round
     }
@@ -259,7 +286,7 @@ struct Scheduler: Sendable {
         func mayBackfill(_ task: TaskID) -> Bool {
             admitsAll || arrays.candidate(task, table).flatMap { backfill?.admits($0) } == true
         }
-        while round.batch.count < Stealer.batchMax, !round.isPreempting,
+        while round.batch.count < Stealer.batchMax, !round.isComplete,
             let choice = stealer.next(
                 of: &round.pass, onlyCloses: !round.mayClaim, at: now, mayBackfill: mayBackfill)
         {
@@ -271,6 +298,8 @@ struct Scheduler: Sendable {
                 stealer.postpone(record.id, until: now + Scheduler.cancelRetryInterval)
                 continue
             }
+            guard RankTurn.admits(record.id, &stealer, round.gatherings, table, membership, at: now)
+            else { continue }
             if let first = round.batch.first,
                 planner.needsLook(at: choice.task, after: first.task, stealer)
             {
@@ -281,6 +310,7 @@ struct Scheduler: Sendable {
                 preemptor.lend(backfill.kept, to: record.id, at: now)
             }
             round.batch.append(ask(for: choice, record, at: now))
+            round.isComplete = record.spec.ranks != nil
         }
         return nil
     }
@@ -339,11 +369,12 @@ struct Scheduler: Sendable {
             hasRoom = victims != nil
             claim.preemptions = (victims ?? []).map {
                 Preemption(
-                    victim: $0.id, chunk: $0.chunk, task: spec.owningArray ?? id.task,
+                    victim: $0.id, chunk: $0.chunk,
+                    task: spec.owningArray ?? spec.owningTask ?? id.task,
                     ground: $0.ground)
             }
         }
-        guard mayRun(spec), hasRoom,
+        guard mayRun(spec), hasRoom, claim.serve(table, beside: supervisor.liveRanks),
             spec.resources.fits(within: reserved ?? .zero) || !stealer.isLimited(QueueKey(spec))
         else { return [release, .reconsider(id.task)] }
         preemptor.confirm(loan, to: id.task)

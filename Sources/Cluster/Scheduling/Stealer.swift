@@ -129,6 +129,12 @@ package struct Stealer: Sendable {
         if kept?.task == task { kept = nil }
     }
 
+    /// A task is not to be claimed for a while, which a pass has found out.
+    mutating func rest(_ task: TaskID, for time: Duration, at now: Instant) {
+        denied(task, retryAfter: time, at: now)
+        nextPass.bringForward(to: queue[task]?.notBefore)
+    }
+
     /// Somebody holds a task, whose node is perhaps away: no room is kept for it until it is offered anew.
     package mutating func markHeld(_ task: TaskID) {
         queue.withLine(of: task) { $0.markHeld(task) }

@@ -46,6 +46,8 @@ package enum NodeEffect: Sendable {
     /// Look for these paths as a task without an image would, then answer `systemFilesChecked` in any
     /// case; one at a time.
     case checkSystemFiles([String])
+    /// Find a free TCP port on this machine for a task's rank 0, and answer `portFound` if there is one.
+    case findPort(ContainerID)
     /// Answer a client's request.
     case reply(RequestID, NodeReply)
     /// End the process with this error: the node must not go on. It wants nothing more from then on.

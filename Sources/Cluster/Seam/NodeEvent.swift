@@ -35,6 +35,8 @@ package enum NodeEvent: Sendable {
     indirect case timeZone(String, ZoneRules?)
     /// The answer to `checkSystemFiles`: the paths at which a task would find nothing.
     case systemFilesChecked(missing: [String])
+    /// The answer to `findPort`.
+    case portFound(ContainerID, UInt16)
     /// How busy the machine really is; sent at least every few seconds.
     case pressure(MachinePressure)
     /// Time for the checks that have no deadline; sent every few seconds.

@@ -88,6 +88,14 @@ package enum NodeMutation: String, MutationSwitch {
     case limitsCountEndedTasks
     /// Accepts submissions beyond a limit of unfinished tasks.
     case ignoresTaskLimit
+    /// Starts a rank as soon as its container exists, in the roster or not.
+    case startsOutsideRoster
+    /// Reports rank 0's exit without waiting for the other ranks.
+    case endsWithRankZero
+    /// Lets a rank run on although its rank 0 was lost.
+    case outlivesRankZero
+    /// Gathers ranks on nodes that an earlier task waits for.
+    case neverGivesWay
     /// Takes work again after a restart, although it was drained.
     case forgetsDrain
     /// Stops a task at a drain's deadline although it may not run again.

@@ -162,6 +162,8 @@ package struct TaskStatus: Hashable, Sendable {
     package var checkpointWarning: CheckpointFailure?
     /// How far its members have come, if it is an array.
     package var array: ArrayStatus?
+    /// Its ranks, from 0, if it has `--nodes`.
+    package var ranks: [RankStatus] = []
     /// What its dependencies have come to.
     package var dependencies: [DependencyStatus] = []
 

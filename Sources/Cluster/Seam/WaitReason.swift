@@ -26,6 +26,8 @@ package struct WaitReason: Hashable, Sendable {
         case keptRoom = "kept_room"
         /// The task's node is stopping preemptible tasks for it.
         case preemption
+        /// The task's ranks lack nodes or containers, or an earlier task is gathering its own.
+        case ranks
         /// Nothing is known to be in the way.
         case turn
         /// A parent has not ended.

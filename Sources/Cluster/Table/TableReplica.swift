@@ -114,6 +114,7 @@ package struct TableReplica: Sendable {
             table.close(chunk: id, .init(outcome: outcome, token: token, time: wall), at: now)
         case .writeCheckpoints(let id, let register):
             table.mutate(id, at: now) { $0.boxedCheckpoints = Box(register) }
+        case .writeRoster(let id, let roster): table.write(roster, of: id, at: now)
         case .fold(let array): table.fold(array, at: now)
         case .schedule(let change): table.write(change, at: now)
         case .received(let bytes, let sender): receive(bytes, from: sender)

@@ -48,7 +48,7 @@ package struct UsageScan: Sendable {
                 continue
             }
             if spec.array == nil {
-                add(task: record)
+                add(task: record, ranks: table.ranks(of: record))
             } else if let report = report(record.id) {
                 guard add(array: record, report, table, &budget) else { return next = record.id }
             }
@@ -56,13 +56,18 @@ package struct UsageScan: Sendable {
         (next, array, isDone) = (rest, nil, rest == nil)
     }
 
-    private mutating func add(task: TaskRecord) {
+    private mutating func add(task: TaskRecord, ranks: [TaskRecord]) {
         let (attempts, state) = (task.attempts.map(UsedAttempt.init), task.state)
         let ended = state.isTerminal ? attempts.last?.ended ?? task.closed : nil
         guard period.overlaps(from: task.submitted, to: ended) else { return }
         totals[task.spec.submitter, default: UsageTotals()].counts[state, default: 0] += 1
         totals[task.spec.submitter]?
             .add(attempts, of: task.spec, closed: task.closed, in: period, now: now)
+        for rank in ranks {
+            totals[task.spec.submitter]?.add(
+                rank.attempts.map(UsedAttempt.init), of: rank.spec, closed: task.closed, in: period,
+                now: now)
+        }
     }
 
     /// Adds an array's chunks page by page, then its members; `false` if the budget ends first.

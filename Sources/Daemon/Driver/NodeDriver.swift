@@ -33,6 +33,7 @@ final class NodeDriver: @unchecked Sendable {
     private var wake: (due: Instant, task: Scheduled<Void>)?
     private var replies: [RequestID: EventLoopPromise<NodeReply>] = [:]
     private var lastRequest: UInt64 = 0
+    private var ports = FreePorts()
     private let changes: ChangeFeed
     private var journal: NodeJournal
     private let backgroundLog = BackgroundLog()
@@ -280,6 +281,8 @@ final class NodeDriver: @unchecked Sendable {
             keep(key)
         case .loadTimeZone(let name):
             Task { [self] in report(.timeZone(name, try? ZoneDatabase.system.rules(named: name))) }
+        case .findPort(let id):
+            if let port = ports.next() { report(.portFound(id, port)) }
         case .checkSystemFiles(let paths):
             Task { [self] in report(.systemFilesChecked(missing: await hostRoot.missing(paths))) }
         case .reply(let request, let reply):

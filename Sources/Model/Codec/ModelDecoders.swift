@@ -38,6 +38,8 @@ package enum ModelDecoders {
         ByteDecoder(NodeDrain.self, .settled),
         ByteDecoder(NodeID.self),
         ByteDecoder(OutcomeReason.self),
+        ByteDecoder(RankSpec.self),
+        ByteDecoder(Roster.self),
         ByteDecoder(PeerAddress.self),
         ByteDecoder(ResourceCounts.self),
         ByteDecoder(ResourceUsage.self),

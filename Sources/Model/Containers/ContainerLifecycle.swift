@@ -49,13 +49,20 @@ package enum EndCause: Hashable, Sendable {
     case tooManyProcesses
     /// The task is preemptible, and this one comes before it: it goes back into the queue, and uses no attempt.
     case preempted(for: TaskID)
+    /// It is a rank, and rank 0 ends the attempt.
+    case ranksEnded
+    /// It is a rank whose rank 0 no longer holds the task.
+    case orphaned
+    /// It is rank 0, and gives up its ranks before any has started: this is no attempt.
+    case abandoned
 
     /// The causes without a detail, by the names under which they are stored.
     private static let names: KeyValuePairs<String, EndCause> = [
         "canceled": .canceled, "timedOut": .timedOut, "handedBack": .handedBack,
         "drained": .drained, "withdrawn": .withdrawn, "forfeited": .forfeited,
         "outOfMemory": .outOfMemory, "displaced": .displaced, "filledDisk": .filledDisk,
-        "tooManyProcesses": .tooManyProcesses,
+        "tooManyProcesses": .tooManyProcesses, "ranksEnded": .ranksEnded, "orphaned": .orphaned,
+        "abandoned": .abandoned,
     ]
     private static let preemptedName = "preempted "
 

@@ -25,7 +25,8 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
     /// NUL bytes in the text are replaced, so text from a task cannot pose as outputs. The remarks
     /// for people get the room that is left.
     package init(
-        _ text: String, outputs: AttemptOutputs = AttemptOutputs(), start: CheckpointStart? = nil
+        _ text: String, outputs: AttemptOutputs = AttemptOutputs(), start: CheckpointStart? = nil,
+        rankZero: FencingToken? = nil
     ) {
         var fields: [UInt8] = []
         func add(_ field: String) { fields += [0] + field.utf8 }
@@ -33,6 +34,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         if let log = outputs.log { add("l" + Self.field(log)) }
         if let checkpoint = outputs.checkpoint { add("c" + Self.field(checkpoint)) }
         if let start { add("b" + Self.field(start)) }
+        if let rankZero { add("z\(rankZero.generation):\(rankZero.index)") }
         if outputs.isLogUnstored { add("u") }
         if outputs.isFromRow { add("r") }
         if let members = outputs.failedMembers { add("m" + members.text) }
@@ -81,6 +83,22 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         return CheckpointStart(
             time: parts.first.flatMap { Int64($0) }.map { WallTime(milliseconds: $0) },
             caveat: parts.dropFirst().first.flatMap { .init(rawValue: String($0)) })
+    }
+
+    /// The claim of rank 0 that a rank's row serves.
+    ///
+    /// The end of the task itself has it if all its ranks have reported their ends for that claim.
+    package var rankZero: FencingToken? {
+        guard let field = fields.last(where: { $0.first == UInt8(ascii: "z") }) else { return nil }
+        let parts = String(decoding: field.dropFirst(), as: UTF8.self).split(separator: ":")
+        guard parts.count == 2, let generation = UInt32(parts[0]), let index = UInt64(parts[1])
+        else { return nil }
+        return FencingToken(generation: generation, index: index)
+    }
+
+    /// The reason for a row that is lost, which keeps where that attempt began and whom it served.
+    package func lost(_ text: String) -> OutcomeReason {
+        OutcomeReason(text, start: start, rankZero: rankZero)
     }
 
     private var fields: [ArraySlice<UInt8>] { bytes.drop { $0 != 0 }.split(separator: 0) }

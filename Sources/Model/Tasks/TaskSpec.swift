@@ -62,6 +62,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var notBefore: WallTime?
     /// What the record is to a schedule; `nil` for a task that has nothing to do with one.
     package var scheduleRole: ScheduleRole?
+    /// See `ranks`.
+    var boxedRanks: BoxedRankSpec?
     /// How its process is set up and how far it is shut in.
     package var options = ContainerOptions()
     /// Fields written by a newer version, kept as they came so that they are passed on.
@@ -101,6 +103,7 @@ package struct TaskSpec: Hashable, Sendable {
         .list(79, \.sketches, of: .sketch, max: TreeSketch.countMax),
         .optional(80, \.checkpoint, .codable),
         .flag(84, \.isPreemptible),
+        .optional(90, \.boxedRanks, .ranks),
     ]
 
     /// The longest name of a submitter, in bytes.

@@ -116,7 +116,7 @@ struct Drain: Sendable {
         }
         if let deadline { actions.append(.timer(.lifecycle(.drain), due: deadline)) }
         // These have not run, so another node can take them at no cost.
-        let unstarted = context.supervisor.claims { $0.phase == .creating }
+        let unstarted = context.supervisor.claims { $0.phase == .creating && !$0.isReadyRank }
         let text = "this node is \(current.stateName), and accepts no tasks until it is resumed"
         return actions + [.notice(.info, text)]
             + unstarted.map { .supervisor(.end($0, because: .withdrawn)) }
@@ -194,7 +194,7 @@ struct Drain: Sendable {
     private func isUnmovable(_ allocation: Allocation) -> Bool {
         guard current?.isForced != true, !mutation.isOn(.movesLastAttempts) else { return false }
         return allocation.mayBeRunning && allocation.endCause == nil
-            && !allocation.runsAgain(after: .loss)
+            && !allocation.survivesLoss
     }
 
     /// What keeps the node from knowing that it holds no claim; `nil` when nothing does.
@@ -241,7 +241,7 @@ struct Drain: Sendable {
 }
 
 extension Allocation {
-    fileprivate var mayBeRunning: Bool { phase == .starting || phase == .running }
+    fileprivate var mayBeRunning: Bool { phase == .starting || phase == .running || isReadyRank }
 }
 
 /// A number and its noun, as in "1 task" and "2 tasks".

@@ -17,7 +17,7 @@ struct RoomPlanner: Sendable {
     ) {
         for task in passed {
             guard let record = arrays.candidate(task.task, keepers.table),
-                keepers.shouldJoin(for: task, record)
+                !record.isRank, keepers.shouldJoin(for: task, record)
             else { continue }
             stealer.keepRoom(for: task)
             nextCheck = now + RoomPlanner.checkInterval
@@ -27,7 +27,8 @@ struct RoomPlanner: Sendable {
         guard let task = stealer.favored, let record = arrays.candidate(task, keepers.table),
             let member = keepers.membership.member(keepers.membership.id)
         else { return }
-        if nextCheck <= now {
+        // `RankOffer` says which nodes keep room for a rank.
+        if nextCheck <= now, !record.isRank {
             nextCheck = now + RoomPlanner.checkInterval
             let mayStay = keepers.mayStay(for: record, among: wantedCount ?? .max)
             wantedCount = nil

@@ -44,13 +44,8 @@ package struct PartNames: Hashable, Sendable {
         BirthDot(origin: BootID(origin), sequence: sequence)
     }
 
-    /// A UUID of version 8 with the array's time, so that parts sort next to their array.
-    ///
-    /// Source: RFC 9562, section 5.8.
     private func id(of birth: BirthDot) -> TaskID {
-        let bits = PartNames.hash(array, sequence: birth.sequence)
-        let high = array.value.high & ~0xFFFF | 0x8000 | bits.high & 0x0FFF
-        return TaskID(Wide128(high: high, low: 1 << 63 | bits.low >> 2))
+        TaskID(beside: array, bits: PartNames.hash(array, sequence: birth.sequence))
     }
 
     private static func hash(_ array: TaskID, sequence: UInt64) -> Wide128 {
@@ -68,5 +63,15 @@ package struct PartNames: Hashable, Sendable {
         default: return false
         }
         return submission.birth == birth && id == names.id(of: birth)
+    }
+}
+
+extension TaskID {
+    /// A UUID of version 8 with another's time, so that parts sort next to their owner.
+    ///
+    /// Source: RFC 9562, section 5.8.
+    init(beside owner: TaskID, bits: Wide128) {
+        let high = owner.value.high & ~0xFFFF | 0x8000 | bits.high & 0x0FFF
+        self.init(Wide128(high: high, low: 1 << 63 | bits.low >> 2))
     }
 }

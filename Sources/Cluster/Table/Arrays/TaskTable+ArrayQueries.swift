@@ -110,13 +110,17 @@ extension TaskTable {
         if lockSizeBytes >= TaskTable.lockSizeBytesForArraysMax {
             return "the lock is nearly full of ended tasks; \(advice)"
         }
-        if collected.intervalCount >= configuration.intervalsMax / 2 {
-            return "the cluster's record of removed tasks is half full, and the rest is reserved "
-                + "for single tasks; submit those, or start a new cluster"
-        }
+        if let refusal = intervalRefusal { return refusal }
         if parts.total.pageSizeBytes / 2 >= configuration.history.pageSizeBytesMax {
             return "the results of earlier arrays take too much memory; \(advice)"
         }
         return nil
+    }
+
+    /// Why nothing is taken in whose parts need an interval of their own among the collected births.
+    var intervalRefusal: String? {
+        guard collected.intervalCount >= configuration.intervalsMax / 2 else { return nil }
+        return "the cluster's record of removed tasks is half full, and the rest is reserved "
+            + "for single tasks; submit those, or start a new cluster"
     }
 }

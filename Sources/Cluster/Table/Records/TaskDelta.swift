@@ -20,6 +20,7 @@ struct TaskDelta: Hashable, Sendable {
     var boxedFolded: Box<TaskRecord.Folded>?
     var boxedPause: Box<PauseRegister>?
     var boxedCheckpoints: Box<CheckpointRegister>?
+    var boxedRoster: Box<Roster>?
     var unknown = UnknownFields()
     var dots: DotList = []
 
@@ -42,6 +43,7 @@ struct TaskDelta: Hashable, Sendable {
         folded = record.content.folded
         boxedPause = record.content.pause
         boxedCheckpoints = record.content.checkpoints
+        boxedRoster = record.content.roster
         dots = record.dots
     }
 
@@ -81,6 +83,9 @@ struct TaskDelta: Hashable, Sendable {
         if var theirs = later.boxedCheckpoints?.content {
             if let own = boxedCheckpoints { theirs.join(own.content) }
             boxedCheckpoints = Box(theirs)
+        }
+        if let theirs = later.boxedRoster, theirs.content.supersedes(boxedRoster?.content) {
+            boxedRoster = theirs
         }
         unknown.join(later.unknown)
         for dot in later.dots where dots.count <= TaskRecord.dotsMax && !dots.contains(dot) {
@@ -159,6 +164,7 @@ extension TaskDelta: WireCodable {
         static let page: UInt64 = 9
         static let pause: UInt64 = 10
         static let checkpoints: UInt64 = 11
+        static let roster: UInt64 = 12
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -212,6 +218,7 @@ extension TaskDelta: WireCodable {
         if let boxedCheckpoints {
             fields.field(Tag.checkpoints) { boxedCheckpoints.content.encode(into: &$0) }
         }
+        if let boxedRoster { fields.field(Tag.roster) { boxedRoster.content.encode(into: &$0) } }
     }
 
     /// Sorted and by origin, each named once; their order of arrival is a node's own affair.
@@ -233,7 +240,8 @@ extension TaskDelta: WireCodable {
     }
 
     /// The largest encoding of one delta.
-    static let sizeBytesMax = TaskSpec.sizeBytesMax + ArraySummary.sizeBytesMax + (64 << 10)
+    static let sizeBytesMax =
+        TaskSpec.sizeBytesMax + max(ArraySummary.sizeBytesMax, Roster.sizeBytesMax) + (64 << 10)
 
     init(from reader: inout ByteReader) throws(CodecError) {
         let id = try TaskID(from: &reader)
@@ -268,6 +276,7 @@ extension TaskDelta: WireCodable {
             case Tag.page: folded.page = try ResultPage(from: &content)
             case Tag.pause: boxedPause = Box(try PauseRegister(from: &content))
             case Tag.checkpoints: boxedCheckpoints = Box(try CheckpointRegister(from: &content))
+            case Tag.roster: boxedRoster = Box(try Roster(from: &content))
             default:
                 _ = content.rest()
                 return false

@@ -160,6 +160,9 @@ extension TaskRecord.Content {
         if join(folded: delta, &taken) { isRestNew = true }
         if let theirs = delta.boxedPause, join(pause: theirs.content) { isRestNew = true }
         if let theirs = delta.boxedCheckpoints, join(theirs.content) { isRestNew = true }
+        if let theirs = delta.boxedRoster, theirs.content.supersedes(roster?.content) {
+            (roster, isRestNew) = (theirs, true)
+        }
         var isRowNew = false
         for row in delta.rows where rows.join(HeldRow(row)) { isRowNew = true }
         guard isRestNew || isRowNew else { return }
@@ -252,6 +255,7 @@ extension TaskRecord.Content {
         rest.folded = folded
         rest.boxedPause = pause
         rest.boxedCheckpoints = checkpoints
+        rest.boxedRoster = roster
         return Fingerprint.of(rest.contentBytes)
     }
 }

@@ -39,6 +39,7 @@ package struct TaskRecord: Sendable {
         var folded = Folded()
         var pause: Box<PauseRegister>?
         var checkpoints: Box<CheckpointRegister>?
+        var roster: Box<Roster>?
     }
 
     /// What a record holds; what every change touches stands together, so that few lines of memory
@@ -104,6 +105,12 @@ package struct TaskRecord: Sendable {
         var checkpoints: Box<CheckpointRegister>? {
             get { rarities?.content.checkpoints }
             set { change { $0.checkpoints = newValue } }
+        }
+
+        /// What rank 0 has last told the other ranks.
+        var roster: Box<Roster>? {
+            get { rarities?.content.roster }
+            set { change { $0.roster = newValue } }
         }
 
         private mutating func change(_ body: (inout Rarities) -> Void) {
@@ -198,12 +205,13 @@ package struct TaskRecord: Sendable {
     package var state: TaskState {
         if let outcome { return outcome.kind.phase.state }
         guard let attempt = latestAttempt else { return .queued }
-        return attempt.end != nil && runsAgain ? .queued : attempt.phase.state
+        return attempt.phase.isTerminal && runsAgain ? .queued : attempt.phase.state
     }
 
     /// Whether the newest attempt has ended so that another one follows.
     package var runsAgain: Bool {
-        guard let attempt = latestAttempt, let end = attempt.end else { return false }
+        guard let attempt = latestAttempt else { return false }
+        guard let end = attempt.end else { return attempt.phase == .canceled && isRank }
         return spec.runsAgain(after: end, attempt.count)
     }
 }

@@ -28,7 +28,7 @@ extension TaskRecord {
     package var skip: RunSkip? { due == nil ? nil : outcome.flatMap(RunSkip.init) }
 
     /// Whether users see this among their tasks; the run that ends a schedule was never due.
-    var isListed: Bool { !isPart && !isSchedule && skip?.cause != .removed }
+    var isListed: Bool { !isPart && !isRank && !isSchedule && skip?.cause != .removed }
 
     /// Whether some attempt's program has started.
     var hasStarted: Bool { content.rows.values.contains { $0.row.started != nil } }

@@ -29,7 +29,8 @@ extension TaskTable {
         collectParts(stable: stable, &io)
         for _ in 0..<TaskTable.collectedAtOnceMax {
             guard let id = closed.popTimer(at: io.now) else { return }
-            guard let record = tasks[id], closed.isDue(record, at: io.now) else { continue }
+            guard let record = tasks[id], closed.isDue(record, at: io.now), !isKeptForTask(record)
+            else { continue }
             if !configuration.mutation.isOn(.collectsNeededParents), dependents.hold(id) {
                 continue
             }

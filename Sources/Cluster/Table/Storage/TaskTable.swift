@@ -102,6 +102,7 @@ package struct TaskTable: Sendable {
         if let sight, sight.fit == .repeated { return .known }
         if let submission = delta.boxedSubmission?.content,
             !PartNames.fits(submission, delta.id) || !RunNames.fits(submission, delta.id)
+                || !RankNames.fits(submission, delta.id)
         {
             return .refused
         }
@@ -280,6 +281,7 @@ package struct TaskTable: Sendable {
             if birthIndex[birth.dot] == record.id { birthIndex.remove(birth.dot) }
         }
         collectSkippedRuns(of: record)
+        expireRanks(of: record, at: io.now)
         outbox.remove(record.id)
         writes.next.changed.append(record.id)
         // The lock has no entry for a page, and need not remember its birth.

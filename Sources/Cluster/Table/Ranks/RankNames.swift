@@ -1,0 +1,35 @@
+package import Model
+
+/// The IDs and births of a task's ranks.
+///
+/// They follow from the task's ID alone, and not from the attempt. So the lock itself keeps a rank
+/// from starting while an earlier attempt's copy may run, whatever the new rank 0 knows.
+package struct RankNames: Hashable, Sendable {
+    private let task: TaskID
+
+    /// Derives the names for a task.
+    package init(task: TaskID) {
+        self.task = task
+    }
+
+    /// The ID of a rank: the task's own for rank 0, else a UUID of version 8 with the task's time.
+    package func id(of number: Int) -> TaskID {
+        number == 0 ? task : TaskID(beside: task, bits: hash(number))
+    }
+
+    /// The birth of a rank other than 0; those of one task form one interval.
+    func birth(of number: Int) -> BirthDot {
+        BirthDot(origin: BootID(hash(0).high), sequence: UInt64(number))
+    }
+
+    /// Whether a submission may stand under an ID: a rank must have its derived ID and birth.
+    static func fits(_ submission: TaskRecord.Submission, _ id: TaskID) -> Bool {
+        guard let part = submission.spec.ranks?.part else { return true }
+        let names = RankNames(task: part.task)
+        return id == names.id(of: part.number) && submission.birth == names.birth(of: part.number)
+    }
+
+    private func hash(_ number: Int) -> Wide128 {
+        Wide128(hashing: "magpie rank", task, UInt64(truncatingIfNeeded: number))
+    }
+}

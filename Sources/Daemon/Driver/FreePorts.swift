@@ -1,0 +1,32 @@
+import Glibc
+
+/// Finds the TCP port at which the ranks of a task meet.
+struct FreePorts {
+    /// Below the ports that Linux gives to outgoing connections, which could take one at any time.
+    static let range: Range<UInt16> = 20_000..<29_000
+
+    /// Ports go round, so that a task which has not bound its own yet shares it with no later one.
+    private var last = UInt16.random(in: FreePorts.range)
+
+    /// The next port that nobody has bound; `nil` if there is none.
+    mutating func next() -> UInt16? {
+        for _ in Self.range {
+            last = last + 1 < Self.range.upperBound ? last + 1 : Self.range.lowerBound
+            if Self.isFree(last) { return last }
+        }
+        return nil
+    }
+
+    private static func isFree(_ port: UInt16) -> Bool {
+        let probe = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        guard probe >= 0 else { return false }
+        defer { close(probe) }
+        var address = sockaddr_in()
+        (address.sin_family, address.sin_port) = (sa_family_t(AF_INET), port.bigEndian)
+        return withUnsafePointer(to: address) {
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                bind(probe, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) == 0
+            }
+        }
+    }
+}

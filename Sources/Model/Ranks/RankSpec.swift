@@ -1,0 +1,95 @@
+/// Makes a record one of the ranks of a task that runs on several nodes.
+///
+/// Rank 0 is the task itself. Each other rank has a record of its own, which users do not see as a task.
+package struct RankSpec: Hashable, Sendable {
+    /// What a rank other than 0 belongs to.
+    package struct Part: Hashable, Sendable {
+        /// The task.
+        package var task: TaskID
+        /// Its birth, which tells a collected task from one that has not arrived.
+        package var birth: BirthDot
+        /// The rank, from 1.
+        package var number: Int
+
+        /// Names a rank.
+        package init(task: TaskID, birth: BirthDot, number: Int) {
+            self.task = task
+            self.birth = birth
+            self.number = number
+        }
+    }
+
+    /// How many ranks the task has, each on another node; within `counts`.
+    package var count: Int
+    /// Whether the command runs on rank 0 alone, and starts processes in the others.
+    package var hasLauncher: Bool
+    /// `nil` for rank 0.
+    package var part: Part?
+    /// Where all ranks run; only in the spec that a container is created from, and never encoded.
+    package var roster: Roster?
+
+    /// The numbers of nodes that a task may ask for.
+    package static let counts = 1...1_024
+
+    /// Describes a task's ranks.
+    package init(count: Int, hasLauncher: Bool = false) {
+        self.count = count
+        self.hasLauncher = hasLauncher
+    }
+
+    /// This record's rank.
+    package var number: Int { part?.number ?? 0 }
+}
+
+/// Keeps a `RankSpec` on the heap, since few specs have one and a table holds a million specs.
+enum BoxedRankSpec: Hashable, Sendable {
+    indirect case some(RankSpec)
+
+    var value: RankSpec {
+        switch self {
+        case .some(let value): value
+        }
+    }
+}
+
+extension TaskSpec {
+    /// Which rank of how many this is; `nil` for a task without `--nodes`.
+    package var ranks: RankSpec? {
+        get { boxedRanks?.value }
+        set { boxedRanks = newValue.map(BoxedRankSpec.some) }
+    }
+
+    /// The task of which this is a rank other than 0.
+    package var owningTask: TaskID? { ranks?.part?.task }
+
+    /// Whether this is a task with `--nodes`, and so its rank 0.
+    package var leadsRanks: Bool { ranks?.number == 0 }
+}
+
+extension RankSpec: WireCodable {
+    /// Writes all properties but the roster.
+    package func encode(into writer: inout ByteWriter) {
+        writer.varint(UInt64(clamping: count))
+        writer.bool(hasLauncher)
+        writer.varint(UInt64(clamping: number))
+        part?.task.encode(into: &writer)
+        part?.birth.encode(into: &writer)
+    }
+
+    /// Reads them, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        count = Int(try reader.varint(max: UInt64(Self.counts.upperBound)))
+        guard Self.counts.contains(count) else { throw .outOfBounds }
+        hasLauncher = try reader.bool()
+        let number = Int(try reader.varint(max: UInt64(count - 1)))
+        guard number > 0 else { return }
+        part = Part(
+            task: try TaskID(from: &reader), birth: try BirthDot(from: &reader), number: number)
+    }
+}
+
+extension FieldFormat<BoxedRankSpec> {
+    static let ranks = Self(
+        write: { $0.value.encode(into: &$1) },
+        read: { (reader) throws(CodecError) in .some(try RankSpec(from: &reader)) })
+}
