@@ -52,6 +52,9 @@ struct ScenarioOptions: ParsableArguments {
     @Flag(help: "Leave out schedules, start times and jumps of wall clocks.")
     var untimed = false
 
+    @Flag(help: "Give every run tasks on several nodes, instead of three runs in ten.")
+    var ranks = false
+
     func validate() throws {
         guard nodes.isWithinBounds else {
             throw ValidationError("--nodes must be between 1 and 200")
@@ -84,6 +87,7 @@ struct ScenarioOptions: ParsableArguments {
         scenario.drainChance = 0.3
         scenario.limitChance = 0.2
         scenario.preemptionChance = 0.3
+        scenario.rankChance = ranks ? 1 : 0.3
         scenario.hasTimedWork = !untimed
         scenario.signatures = signatures
         scenario.mutation = mutation
@@ -101,6 +105,7 @@ struct ScenarioOptions: ParsableArguments {
         if let mutation { words.append("--mutation \(mutation.name)") }
         if unguarded { words.append("--unguarded") }
         if untimed { words.append("--untimed") }
+        if ranks { words.append("--ranks") }
         return words.joined(separator: " ") + " "
     }
 

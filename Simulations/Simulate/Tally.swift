@@ -31,6 +31,8 @@ struct Tally: Encodable {
     var arrays: [String: Int] = [:]
     /// How often each thing happened with kept room and preemption.
     var sharing: [String: Int] = [:]
+    /// How often each thing happened to tasks on several nodes.
+    var ranks: [String: Int] = [:]
     /// How often each thing happened with clocks, start times and schedules.
     var time: [String: Int] = [:]
     var virtualSeconds = 0.0
@@ -75,6 +77,9 @@ struct Tally: Encodable {
         for (activity, count) in report.counts.sharing {
             sharing[activity.rawValue, default: 0] += count
         }
+        for (activity, count) in report.counts.ranks {
+            ranks[activity.rawValue, default: 0] += count
+        }
         for (activity, count) in report.counts.time { time[activity.rawValue, default: 0] += count }
         if let violation = report.violation {
             failures.append(
@@ -97,6 +102,8 @@ struct Tally: Encodable {
     private var sharingText: String {
         "\nsharing: "
             + SharingActivity.allCases.map { "\(sharing[$0.rawValue] ?? 0) \($0.rawValue)" }
+            .joined(separator: ", ") + "\nranks: "
+            + RankActivity.allCases.map { "\(ranks[$0.rawValue] ?? 0) \($0.rawValue)" }
             .joined(separator: ", ")
     }
 

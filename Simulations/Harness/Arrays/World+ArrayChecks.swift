@@ -5,7 +5,9 @@ import Model
 /// The promises about arrays that hold at every step, judged by containers and the lock's closes.
 extension World {
     /// The job of a task, or of the array that it is a chunk of.
-    func job(owning task: TaskID) -> Job? { job(of: arrayChecker.chunk(of: task)?.array ?? task) }
+    func job(owning task: TaskID) -> Job? {
+        job(of: arrayChecker.chunk(of: task)?.array ?? ranks.owners[task] ?? task)
+    }
 
     /// The chunk that a task is; a node that has its row tells which.
     func chunk(_ task: TaskID, on machine: Machine) -> ChunkID? {

@@ -47,8 +47,7 @@ extension World {
     func imports(of job: Job) -> [ImportedFiles] {
         job.spec.dependencies.compactMap { dependency in
             guard let path = dependency.upload else { return nil }
-            let trees = outputCloses(of: dependency.parent).compactMap(
-                \.storedOutputs.files?.digest)
+            let trees = outputs(of: dependency.parent).compactMap(\.files?.digest)
             return trees.isEmpty ? nil : ImportedFiles(trees, of: dependency.parent, path: path)
         }
     }
@@ -58,9 +57,14 @@ extension World {
     /// A node that has not heard of a retry yet may collect the array before it.
     func hasParentWithoutOutputs(_ job: Job) -> Bool {
         job.spec.dependencies.filter { $0.upload != nil }.contains { dependency in
-            outputCloses(of: dependency.parent).contains { $0.storedOutputs.failure != nil }
+            outputs(of: dependency.parent).contains { $0.failure != nil }
                 || sources(of: dependency.parent).dropLast().contains(where: arrayChecker.isDropped)
         }
+    }
+
+    /// What a parent has left, with its chunks or its ranks, in order.
+    private func outputs(of parent: TaskID) -> [AttemptOutputs] {
+        outputCloses(of: parent).map(\.storedOutputs) + (ranks.outputs[parent] ?? [])
     }
 
     /// The closes that name a parent's outputs, in order.

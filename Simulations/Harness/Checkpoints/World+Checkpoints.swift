@@ -9,7 +9,7 @@ extension World {
         switch command {
         case .create(let spec, _):
             checkImportedCheckpoints(of: spec, id, on: machine)
-            guard let settings = spec.checkpoint else { return }
+            guard let settings = spec.checkpoint, spec.owningTask == nil else { return }
             let pace = checkpoints.random.nanoseconds(.milliseconds(300), .seconds(3))
             checkpointLedger.attempts[id] = CheckpointLedger.Attempt(
                 machine: machine.index, life: machine.life,

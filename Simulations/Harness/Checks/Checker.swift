@@ -170,16 +170,21 @@ package struct Checker: Sendable {
     ) {
         suspended(id, on: node)
         guard let exit else { return }
+        exited(id.task, with: exit, because: cause)
+        completions[id.task, default: 0] += 1
+    }
+
+    /// A task may be shown with this exit: that of its program, or of a rank that failed.
+    package mutating func exited(_ task: TaskID, with exit: ExitStatus, because cause: EndCause?) {
         switch cause {
-        case .displaced: displaced.insert(id.task)
+        case .displaced: displaced.insert(task)
         case nil, .outOfMemory, .filledDisk, .tooManyProcesses:
-            exitCodes[id.task, default: []].insert(exit.code)
-        case .timedOut: timedOutCodes[id.task, default: []].insert(exit.code)
+            exitCodes[task, default: []].insert(exit.code)
+        case .timedOut: timedOutCodes[task, default: []].insert(exit.code)
         case .canceled, .handedBack, .drained, .withdrawn, .forfeited, .preempted, .ranksEnded,
             .orphaned, .abandoned:
             break
         }
-        completions[id.task, default: 0] += 1
     }
 
     /// Whether any program runs.

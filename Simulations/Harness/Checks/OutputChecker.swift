@@ -101,6 +101,13 @@ package struct OutputChecker: Sendable {
     /// Whether the blob store has ever answered for this attempt.
     package func wasStored(_ id: ContainerID) -> Bool { attempts[id]?.answers.isEmpty == false }
 
+    /// Whether these are outputs that an attempt has stored, or it may have gone without any.
+    package func mayShow(_ outputs: AttemptOutputs, of id: ContainerID) -> Bool {
+        let attempt = attempts[id] ?? Attempt()
+        return attempt.answers.contains(outputs)
+            || outputs.trees.isEmpty && (attempt.answers.isEmpty || attempt.wasLate)
+    }
+
     /// Only a canceled task shows other outputs than its close, and only what an attempt has stored.
     private func problem(withOutputsFromRowIn status: TaskStatus) -> String? {
         guard status.state == .canceled else { return "its outputs are not those of its close" }

@@ -8,6 +8,9 @@ package import Model
 /// its chunk, and fails for every index that is a multiple of N (none for 0); any other command does
 /// not exist. With `-v` as its last word a program writes a log. With checkpoints, one that ends
 /// when asked to saves first, and exits with 0.
+///
+/// `mpi SECONDS RANK` runs up to that long, differently on each rank; that rank fails, if there is one.
+/// Under a launcher the other ranks idle.
 package struct Behaviour: Hashable, Sendable {
     /// How long it runs when nobody ends it.
     package var runTime: Duration = .milliseconds(1)
@@ -40,6 +43,14 @@ package struct Behaviour: Hashable, Sendable {
         members = spec.chunk?.indices ?? MemberIndices()
         let first = words.count > 1 ? words[1] : nil
         switch (words.first, first) {
+        case _ where spec.owningTask != nil && spec.ranks?.hasLauncher == true:
+            (runTime, handlesStop) = (.seconds(86_400), true)
+        case ("mpi", let seconds?):
+            let (rank, failing) = (
+                spec.ranks?.number ?? 0, words.count > 2 ? Int(words[2]) ?? 0 : 0
+            )
+            runTime = Behaviour.duration(seconds) / (1 + (rank + failing) % 3)
+            exit = ExitStatus(code: rank == failing ? 10 + Int32(rank) : 0)
         case ("sleep", let seconds?):
             runTime = Behaviour.duration(seconds)
             exit = ExitStatus(code: words.count > 2 ? Int32(words[2]) ?? 0 : 0)

@@ -214,6 +214,9 @@ package struct VirtualRuntime: Sendable {
         ending(id, .vanished("its monitor died"))
     }
 
+    /// A running program fails at once, because it has lost a peer.
+    package func failing(of id: ContainerID) -> Step? { ending(id, .exited(ExitStatus(code: 1))) }
+
     /// The kernel kills a running container at once.
     package func killing(of id: ContainerID) -> Step? {
         ending(id, .exited(ExitStatus(code: 137)))

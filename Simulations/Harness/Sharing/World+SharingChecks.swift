@@ -88,7 +88,7 @@ extension World {
 
     /// What a client submitted: the task, or the chunk's array.
     private func submittedSpec(of task: TaskID) -> TaskSpec? {
-        clients.number(of: arrayChecker.chunk(of: task)?.array ?? task)
+        clients.number(of: arrayChecker.chunk(of: task)?.array ?? ranks.owners[task] ?? task)
             .map { clients.jobs[$0].spec }
     }
 

@@ -60,6 +60,8 @@ package struct Counts: Sendable {
     package var arrays: [ArrayActivity: Int] = [:]
     /// What happened with kept room and preemption, by kind.
     package var sharing: [SharingActivity: Int] = [:]
+    /// What happened to tasks on several nodes, by kind.
+    package var ranks: [RankActivity: Int] = [:]
     /// What happened with clocks, start times and schedules, by kind.
     package var time: [TimeActivity: Int] = [:]
 }

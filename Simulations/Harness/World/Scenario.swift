@@ -79,6 +79,8 @@ package struct Scenario: Sendable {
     package var limitChance = 0.0
     /// How likely it is that large tasks fill the nodes, and that many tasks are preemptible, 0…1.
     package var preemptionChance = 0.0
+    /// How likely it is that some tasks run on several nodes, 0…1.
+    package var rankChance = 0.0
     /// A rule that is broken on purpose.
     package var mutation: Mutation?
     /// Which signatures packets carry.

@@ -21,6 +21,7 @@ extension World {
         } else if wasRunning, outcome.event != nil {
             liveEnded(step.id, outcome.event, on: machine)
         }
+        if outcome.event == .created { rankCreated(step.id) }
         schedule(outcome.next, on: machine)
         if let event = outcome.event { tell(machine, .container(step.id, event)) }
     }
@@ -42,6 +43,7 @@ extension World {
         if case .create(let spec, _) = command {
             checkImage(of: spec, id, on: machine)
             checkChunk(spec, id, on: machine)
+            checkRank(spec, id, on: machine)
             checkDueTime(in: spec, id, on: machine)
             checkImports(of: spec, id, on: machine)
             checkInputs(of: spec, id, on: machine)
@@ -94,6 +96,7 @@ extension World {
         clients.started(id.task, at: now)
         checkpointLedger.attempts[id]?.folder.started = now
         checkParents(of: id, on: machine)
+        rankStarted(id, on: machine)
         guard !isGivenUp(id, on: machine) else { return }
         let owner = arrayChecker.chunk(of: id.task)?.array ?? id.task
         let attemptsMax =
@@ -109,6 +112,7 @@ extension World {
         if case .exited(let status)? = event { exit = status }
         if case .vanished? = event { outputChecker.vanished(id) }
         checker.ended(id, exit: exit, because: machine.runtime[id]?.endCause, on: machine.name)
+        rankEnded(id, exit: exit, on: machine)
         if isStudy { log.ended(id, at: now) }
         switch machine.runtime[id]?.endCause {
         case .preempted?: break

@@ -53,6 +53,7 @@ extension World {
             capacity: scenario.capacity(of: machine.index))
         devices.equip(&configuration)
         sharing.equip(&configuration)
+        if ranks.isOn { configuration.allowsHostNetwork = true }
         machine.offer = (configuration.capacity.counts, configuration.devices)
         configuration.architecture = software.architecture(of: machine.index)
         configuration.profile = scenario.profile
@@ -115,7 +116,9 @@ extension World {
         if spec.notBefore != nil || spec.scheduleRole != nil || spec.software != nil {
             return isRollingUpgrade
         }
-        if spec.checkpoint != nil || spec.isPreemptible { return isRollingUpgrade }
+        if spec.checkpoint != nil || spec.isPreemptible || spec.ranks != nil {
+            return isRollingUpgrade
+        }
         if spec.array != nil || !spec.dependencies.isEmpty { return isRollingUpgrade }
         return spec.files != nil && files.isRollingUpgrade
     }

@@ -31,7 +31,8 @@ extension World {
         case .taskChanged(let task):
             noteRun(task, on: machine)
             noteSight(of: task, on: machine)
-            if !isStudy { checkChange(of: task, on: machine) }
+            checkRanks(of: task, on: machine)
+            if !isStudy, ranks.owners[task] == nil { checkChange(of: task, on: machine) }
         case .stageEnded(let stage, let id, _):
             // Sums over nodes would count it twice.
             if !isStudy,

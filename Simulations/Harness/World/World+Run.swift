@@ -69,6 +69,7 @@ extension World {
         clients.longTaskShare = scenario.longTaskShare ?? share
         devices.draw(for: scenario)
         sharing.draw(for: scenario)
+        ranks.draw(for: scenario)
         guard scenario.features >= .files else { return }
         files.draw(for: scenario)
         // Software would not fit into a tight budget.
@@ -145,6 +146,7 @@ extension World {
     func plan(_ job: Job, at due: Int64) -> Int {
         var job = job
         sharing.equip(&job.spec, for: scenario)
+        ranks.equip(&job, for: scenario)
         let number = clients.add(job)
         queue.insert(.client(.submit(number)), at: due)
         if job.leavesTrees {

@@ -35,6 +35,7 @@ extension World {
         for job in clients.jobs {
             if let reason = unsettled(job) { return reason }
         }
+        if let reason = unsettledRank(among: present) { return reason }
         if absentees.isEmpty, checker.isAnythingLive { return "a task is still running" }
         for machine in present where !machine.runtime.isEmpty {
             let rest = machine.runtime.ids.first.map(\.description) ?? ""
@@ -93,6 +94,11 @@ extension World {
         // A task that waits for its node may wait for one that is away; a client that stays with
         // its node may wait for it, too.
         if job.spec.onPartition == .wait { return true }
+        if let count = job.spec.ranks?.count,
+            count > RankWorkload.nodeCount(for: job.spec, among: present.count)
+        {
+            return true
+        }
         // The others may know an absent node as older, and then refuse what it lacks.
         if !job.isAcknowledged, isBeyondOlderNodes(job.spec) { return true }
         return !job.isAcknowledged && isCollecting

@@ -71,6 +71,7 @@ package final class World {
     var clients: Clients
     var devices: DeviceWorkload
     var sharing: SharingWorkload
+    var ranks: RankWorkload
     var files: FileWorkload
     var arrays: ArrayWorkload
     var timed: TimeWorkload
@@ -132,6 +133,7 @@ package final class World {
         library = ImageLibrary(seed: scenario.seed)
         devices = DeviceWorkload(seed: scenario.seed)
         sharing = SharingWorkload(seed: scenario.seed)
+        ranks = RankWorkload(seed: scenario.seed)
         files = FileWorkload(seed: scenario.seed)
         arrays = ArrayWorkload(seed: scenario.seed)
         timed = TimeWorkload(seed: scenario.seed)

@@ -14,6 +14,8 @@ struct ParentOutputs {
     private(set) var imports: [ImportedFiles] = []
     /// How long unpacking it may take.
     private(set) var unpackTime = Duration.zero
+    /// Says which ranks of a parent are left out, if any are.
+    private(set) var notice = ""
 
     /// Finds the trees in the parents' committed outcomes.
     init(for spec: TaskSpec, _ table: TaskTable, mutation: NodeMutation?) throws(Failure) {
@@ -71,6 +73,8 @@ struct ParentOutputs {
                 table.rank($0, of: parent.id)?.row(serving: attempt)?.outputs
                     ?? AttemptOutputs(failure: "rank \($0) was removed from the history")
             }
+        } else if !parent.otherRanks.isEmpty, parent.hasStarted {
+            notice = "took only rank 0's files from task \(parent.id), which lost a rank"
         }
         var parts: [OutputPart] = []
         for (number, outputs) in all.enumerated() {

@@ -115,6 +115,7 @@ struct Allocation: Sendable {
     mutating func take(_ outputs: ParentOutputs) {
         claim.spec.files?.imports = outputs.imports
         importTime = outputs.unpackTime
+        note = outputs.notice
     }
 
     /// Has the container created with the chosen checkpoint.

@@ -77,7 +77,8 @@ struct ContainerPreparer: Sendable {
         let id = allocation.id
         let cause = MissingInputs.cause(cause, of: tree, in: allocation.spec)
         let waited = MissingInputs.timeWaited(before: id.token, of: table.record(id.task))
-        guard waited >= inputsWait else {
+        // Once it has a roster, rank 0 must not go on with another checkpoint than the other ranks.
+        guard waited >= inputsWait, allocation.spec.ranks?.roster == nil else {
             return .ends(allocation.giveUp(MissingInputs.text(cause), context, table, membership))
         }
         guard var resumption = allocation.resumption, resumption.checkpoint?.tree.digest == tree
@@ -113,11 +114,14 @@ struct ContainerPreparer: Sendable {
     }
 
     /// Every rank has its node.
-    mutating func place(_ allocation: inout Allocation, in roster: Roster, at now: Instant)
+    mutating func place(
+        _ allocation: inout Allocation, in roster: Roster, _ context: ExecutionContext
+    )
         -> Result
     {
         allocation.claim.spec.ranks?.roster = roster
-        return .goesOn(create(&allocation, at: now))
+        // A tree may have turned out to be damaged meanwhile.
+        return .goesOn(fetch(for: &allocation, context))
     }
 
     /// The tasks that were preempted for the claim have ended.

@@ -66,7 +66,7 @@ extension Allocation {
     var survivesLoss: Bool { claim.rank?.survivesLoss ?? runsAgain(after: .loss) }
 
     /// Whether only the roster is missing before the container is created.
-    var awaitsRoster: Bool { claim.rank?.step == .prepared && !isCreateRequested }
+    var awaitsRoster: Bool { claim.rank?.step == .prepared && spec.ranks?.roster == nil }
 
     /// Whether the container exists, and must not start before those of the other ranks do.
     var awaitsRanks: Bool { isCreated && claim.rank.map { $0.step != .cleared } == true }
@@ -79,7 +79,7 @@ extension Allocation {
         _ order: RankDuty.Order, _ preparer: inout ContainerPreparer, _ context: ExecutionContext
     ) -> ContainerPreparer.Result {
         switch order {
-        case .create(let roster): return preparer.place(&self, in: roster, at: context.now)
+        case .create(let roster): return preparer.place(&self, in: roster, context)
         case .start:
             claim.rank?.step = .cleared
             let due = context.now + ContainerSupervisor.creationTimeMax

@@ -30,7 +30,7 @@ enum RankFollower {
             return .end(id, because: .ranksEnded)
         }
         guard duty.step == .prepared else { return nil }
-        if !allocation.isCreateRequested { return .rank(id, .create(roster)) }
+        if allocation.awaitsRoster { return .rank(id, .create(roster)) }
         let mayStart = roster.stage == .started || mutation.isOn(.startsOutsideRoster)
         return allocation.isCreated && mayStart ? .rank(id, .start) : nil
     }

@@ -133,7 +133,7 @@ struct RankLeader: Sendable {
             let reason = "before the start, \(ends.loss ?? "a rank's node went out of reach")"
             return [zero.abandon(reason, backoff: backoff)]
         }
-        if !zero.isCreateRequested { return [zero.order(.create(roster))] }
+        if zero.awaitsRoster { return [zero.order(.create(roster))] }
         return claims.allSatisfy { $0?.phase == .starting } ? [zero.order(.start)] : []
     }
 

@@ -229,7 +229,9 @@ struct Drain: Sendable {
         guard store.saved?.isComplete == false else { return report }
         report.timeLeft = deadline.map { max($0 - context.now, .zero) }
         let unmovable = context.supervisor.claims(where: isUnmovable)
-        report.unmovable = unmovable.prefix(DrainReport.unmovableMax).map(\.task)
+        report.unmovable = unmovable.prefix(DrainReport.unmovableMax).map {
+            context.replica.table.record($0.task)?.spec.owningTask ?? $0.task
+        }
         switch handover {
         case .waiting, .files:
             report.step = claimsStep(context) ?? (context.trees.hasPeers ? .files : nil)

@@ -1,0 +1,37 @@
+import Cluster
+import SimulationHarness
+import Testing
+
+/// Tasks on several nodes under all faults.
+@Suite struct RankSafetyTests {
+    private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
+        var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 25)
+        (scenario.rankChance, scenario.checkpointChance, scenario.drainChance) = (1, 1, 0.5)
+        scenario.mutation = mutation.map { .node($0) }
+        return World.run(scenario)
+    }
+
+    @Test func `ranks start together and once, and every way to end is met`() {
+        var unseen = Set(RankActivity.allCases)
+        for seed in 0..<100 as Range<UInt64> where seed < 4 || !unseen.isEmpty {
+            let report = run(seed: seed)
+            #expect(report.violation == nil, "seed \(seed)")
+            unseen.subtract(report.counts.ranks.keys)
+        }
+        #expect(unseen.isEmpty)
+    }
+
+    @Test(arguments: [
+        (NodeMutation.startsOutsideRoster, "before its roster was ready"),
+        (.endsWithRankZero, "a rank still runs"),
+        (.outlivesRankZero, "did not converge"),
+        (.neverGivesWay, "did not converge"),
+    ])
+    func `a broken rule is noticed`(mutation: NodeMutation, finding: String) {
+        let violations = (0..<100 as Range<UInt64>).lazy.compactMap {
+            run(seed: $0, mutation: mutation).violation
+        }
+        let isNoticed = violations.contains { $0.message.contains(finding) }
+        #expect(isNoticed)
+    }
+}
