@@ -56,6 +56,7 @@ package enum ControlAPIDecoders {
         json(PullRequest.self),
         json(QueueHistoryView.self),
         json(QueueSampleView.self),
+        json(RankView.self),
         json(RecoveryView.self),
         json(ResourceView.self),
         json(RetryRequest.self),

@@ -22,6 +22,7 @@ struct UnknownOption {
         "name": ["--job-name", "-J"],
         "workdir": ["--chdir", "-D", "--cwd"],
         "here": ["--working-dir"],
+        "nodes": ["--nnodes", "--num-nodes"],
         "array": ["-a"],
         "after": ["--dependency", "--depends-on"],
         "at": ["--begin", "-b"],
@@ -48,8 +49,8 @@ struct UnknownOption {
         "omit it: a container is always removed when its task ends": ["--rm"],
         "give the command after the options, as in: sh -c 'COMMAND'": ["--wrap"],
         "a task's output is kept; read it with: client logs ID": ["--output", "-o", "--error"],
-        "a task is one container on one node; use --cpus for more cores, or --array for more tasks":
-            ["--ntasks", "-n", "--nodes", "--ntasks-per-node"],
+        "use --cpus for more cores, --nodes for more nodes, or --array for more tasks":
+            ["--ntasks", "-n", "--ntasks-per-node"],
         "name each port with --publish [LOCAL:]PORT, or use: client forward": ["-P", "--expose"],
         "add single capabilities with --cap-add": ["--privileged"],
         "ask for devices with --gpus or --resource": ["--device"],

@@ -90,8 +90,9 @@ struct Connection: Sendable {
 
     /// The parts of `HOST:PORT`; an IPv6 address comes without its brackets.
     static func hostAndPort(of name: String) throws -> (host: String, port: Int) {
+        let advice = UInt32(name) == nil ? "" : "; to run a task on several nodes, use --nodes"
         let malformed = InvalidInput(
-            "--node \(name.isEmpty ? "''" : name): expected HOST:PORT or unix:PATH")
+            "--node \(name.isEmpty ? "''" : name): expected HOST:PORT or unix:PATH\(advice)")
         guard let colon = name.lastIndex(of: ":"),
             let port = UInt16(name[name.index(after: colon)...])
         else { throw malformed }

@@ -109,6 +109,7 @@ struct RunLine {
         if spec.checkpointEverySeconds == CheckpointSpec.intervalDefault.seconds {
             spec.checkpointEverySeconds = nil
         }
+        if spec.nodes != nil { spec.container.network = defaults.container.network }
         // `-i` implies `--restart never`.
         if spec.stdin == true { spec.restart = nil }
         return spec

@@ -27,6 +27,8 @@ struct TaskArguments: ParsableArguments {
     @Option(for: \.timeoutSeconds) var timeout: String?
     @Option(for: \.graceSeconds) var grace: String?
     @Option(for: \.constraints) var constraints: [String]
+    @Option(for: \.nodes) var nodes: String?
+    @Flag(for: \.launcher) var launcher: Bool
     @Option(for: \.gpus) var gpus: String?
     @Option(for: \.resources) var resources: [String]
     @Option(for: \.priority, parsing: .unconditional) var priority: String?
@@ -53,6 +55,8 @@ struct TaskArguments: ParsableArguments {
         try spec.set(\.timeoutSeconds, from: timeout)
         try spec.set(\.graceSeconds, from: grace)
         try spec.set(\.constraints, from: constraints)
+        try spec.set(\.nodes, from: nodes)
+        try spec.set(\.launcher, from: launcher)
         try spec.set(\.gpus, from: gpus)
         try spec.set(\.resources, from: resources)
         try spec.set(\.priority, from: priority)

@@ -20,6 +20,8 @@ extension SpecView {
         var spec = TaskSpec(command: command)
         let view = withoutDefaultLimits()
         for option in TaskOption.all { try option.read(view, &spec) }
+        try checkRanks(in: spec)
+        if spec.ranks != nil { spec.options.network = .host }
         try checkCombinations(in: spec)
         try checkCounts(in: spec)
         try checkCheckpoints(in: spec)

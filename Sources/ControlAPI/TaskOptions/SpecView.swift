@@ -58,6 +58,10 @@ package struct SpecView: Hashable, Sendable {
     package var array: ArrayView?
     /// The tasks that must end first.
     package var dependencies: [DependencyView]?
+    /// On how many nodes the task runs at once.
+    package var nodes: UInt32?
+    /// Whether the command runs on rank 0 alone, and starts the other ranks' processes.
+    package var launcher: Bool?
     /// How many GPUs the task gets.
     package var gpus: UInt32?
     /// `NAME=COUNT` of other countable resources.

@@ -8,7 +8,7 @@ import Model
 package struct TaskOption: Sendable {
     /// All options, in the order in which `client status` prints them.
     package static let all =
-        SpecView.options + SpecView.queueOptions + SpecView.checkpointOptions
+        SpecView.options + SpecView.rankOptions + SpecView.queueOptions + SpecView.checkpointOptions
         + ContainerView.options
 
     /// A property of `SpecView`, which is `nil` when the option is absent.

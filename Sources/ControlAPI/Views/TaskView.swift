@@ -53,6 +53,8 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var outputs: OutputsView?
     /// How far its members have come, if it is an array.
     package var array: ArrayProgressView?
+    /// The ranks of its newest attempt, from 0, if it has `nodes`.
+    package var ranks: [RankView]?
     /// What its dependencies have come to; only where one task is looked at.
     package var dependencies: [DependencyStatusView]?
     /// Its place in an array, if it is a member.
@@ -77,7 +79,7 @@ package struct TaskView: Codable, Hashable, Sendable {
         case id, state, command, node, attempt, token, submitted, started, ended, reason
         case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
         case submitter, priority, schedule, waiting
-        case checkpoint
+        case checkpoint, ranks
         case checkpointWarning = "checkpoint_warning"
         case exitCode = "exit_code"
         case outOfMemory = "out_of_memory"
@@ -137,6 +139,7 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encodeIfPresent(checkpointWarning, forKey: .checkpointWarning)
         try fields.encodeIfPresent(outputs, forKey: .outputs)
         try fields.encodeIfPresent(array, forKey: .array)
+        try fields.encodeIfPresent(ranks, forKey: .ranks)
         try fields.encodeIfPresent(dependencies, forKey: .dependencies)
         try fields.encodeIfPresent(member, forKey: .member)
         try fields.encodeIfPresent(waiting, forKey: .waiting)
@@ -167,12 +170,16 @@ package struct AttemptView: Codable, Hashable, Sendable {
     package var began: AttemptStartView?
     /// The ID of the task or array for which it was stopped; its state is `lost` then.
     package var preemptedFor: String?
+    /// Whether it gave its nodes back before any rank started; its state is `lost` then.
+    package var abandoned: Bool?
 
-    /// The state for people, who tell a preemption from the loss of a node.
-    package var shownState: String { preemptedFor == nil ? state : "preempted" }
+    /// The state for people, who tell these two ends from the loss of a node.
+    package var shownState: String {
+        abandoned == true ? "requeued" : preemptedFor == nil ? state : "preempted"
+    }
 
     enum CodingKeys: String, CodingKey {
-        case attempt, token, node, state, claimed, started, ended, reason, began
+        case attempt, token, node, state, claimed, started, ended, reason, began, abandoned
         case preemptedFor = "preempted_for"
         case exitCode = "exit_code"
     }
@@ -193,7 +200,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
         self.reason = reason
     }
 
-    /// Writes every field but `began` and `preemptedFor`, absent ones as null.
+    /// Writes every field but `began`, `preemptedFor` and `abandoned`, absent ones as null.
     package func encode(to encoder: any Encoder) throws {
         var fields = encoder.container(keyedBy: CodingKeys.self)
         try fields.encode(attempt, forKey: .attempt)
@@ -205,6 +212,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
         try fields.encode(started, forKey: .started)
         try fields.encode(ended, forKey: .ended)
         try fields.encode(reason, forKey: .reason)
+        try fields.encodeIfPresent(abandoned, forKey: .abandoned)
         try fields.encodeIfPresent(began, forKey: .began)
         try fields.encodeIfPresent(preemptedFor, forKey: .preemptedFor)
     }

@@ -29,6 +29,14 @@ extension TaskView {
         array = ArrayProgressView(task)
         (submitter, priority) = (task.spec.submitter, task.spec.priority)
         schedule = task.spec.owningSchedule?.description
+        guard !task.ranks.isEmpty else { return }
+        ranks = task.ranks.map(RankView.init)
+        // A claim that was not counted has the number of the one before.
+        for (index, claim) in task.attempts.enumerated()
+        where claim.phase == .lost && claim.started == nil {
+            let before = index == 0 ? 0 : task.attempts[index - 1].number
+            if claim.number == before { attempts[index].abandoned = true }
+        }
     }
 
     /// The same, with its checkpoint, and the outputs of a task that has ended.
@@ -37,6 +45,7 @@ extension TaskView {
         checkpoint = CheckpointView(of: task)
         checkpointWarning = CheckpointWarningView(of: task)
         if task.state.isTerminal { outputs = OutputsView(task.outputs) }
+        for rank in task.ranks { ranks?[rank.number].outputs = OutputsView(rank.outputs) }
     }
 
     /// The same, with what was asked for.
@@ -83,6 +92,17 @@ extension AttemptView {
             ended: attempt.ended.map(Quantities.text), reason: attempt.reason)
         preemptedFor = attempt.preemptedFor?.description
         began = attempt.start.map(AttemptStartView.init)
+    }
+}
+
+extension RankView {
+    /// What a list shows of a rank.
+    init(_ rank: RankStatus) {
+        self.init(rank: rank.number, state: rank.state.rawValue)
+        usage = rank.usage.map(UsageView.init)
+        guard let claim = rank.attempt.map(AttemptView.init) else { return }
+        (node, exitCode, reason) = (claim.node, claim.exitCode, claim.reason)
+        (started, ended) = (claim.started, claim.ended)
     }
 }
 

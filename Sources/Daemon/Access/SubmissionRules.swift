@@ -17,7 +17,7 @@ struct SubmissionRules: Sendable {
     /// While a member is too old for that, it gets none and a notice: an upgrade must not stop all work.
     func spec(of view: SpecView) async throws -> (spec: TaskSpec, notices: [String]) {
         var spec = try view.spec()
-        guard view.container.network == nil else { return (spec, []) }
+        guard view.container.network == nil, spec.ranks == nil else { return (spec, []) }
         let (network, isKnown) = try await driver.read {
             ($0.configuration.defaultNetwork, $0.takesOutboundTasks)
         }

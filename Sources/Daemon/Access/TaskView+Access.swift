@@ -11,6 +11,10 @@ extension TaskView {
         (view.checkpoint, view.checkpointWarning) = (nil, nil)
         view.member?.entry = nil
         for index in view.attempts.indices { view.attempts[index].reason = "" }
+        for index in (ranks ?? []).indices {
+            view.ranks?[index].reason = ""
+            view.ranks?[index].outputs = nil
+        }
         return view
     }
 }

@@ -46,6 +46,7 @@ extension TaskSpec {
             ("name", name), ("program", NodeRequest.program(of: command)),
             ("image", rootfs.imageName?.description),
             ("members", array.map { "\($0.indices.count)" }),
+            ("nodes", ranks.map { "\($0.count)" }),
             ("cron", schedule?.cron),
             ("priority", priority == 0 ? nil : "\(priority)"),
             ("preemptible", isPreemptible ? "true" : nil),
