@@ -51,15 +51,17 @@ async function save(path, name) {
 /**
  * @param {Task} task
  * @param {import("./route.js").Route} route
+ * @param {Rank} [rank] The rank whose files are shown.
  */
-export function filesPanel(task, { query: { path = "", after } }) {
-  const { files, error, lost } = task.outputs ?? {};
-  if (error) return panel("Files", null, callout("bad", `The files could not be stored: ${error}`));
-  if (lost) return panel("Files", null, callout("warn", "No reachable node has this task's files."));
+export function filesPanel(task, { query: { path = "", after } }, rank) {
+  const { files, error, lost } = (rank ?? task).outputs ?? {};
+  const title = rank ? `Files of rank ${rank.rank}` : "Files";
+  if (error) return panel(title, null, callout("bad", `The files could not be stored: ${error}`));
+  if (lost) return panel(title, null, callout("warn", "No reachable node has this task's files."));
   if (!files?.digest) {
     const copy = `client cp ${shortID(task.id)}: out/`;
-    return panel("Files", null, hasEnded(task)
-      ? empty("The task left no files. To keep some, submit with --here or --download.")
+    return panel(title, null, hasEnded(task)
+      ? empty(`The ${rank ? "rank" : "task"} left no files. To keep some, submit with --here or --download.`)
       : empty("Files appear here when the task ends. To copy them while it runs:", copy));
   }
   const tree = `v1/trees/${files.digest}`;
@@ -75,7 +77,7 @@ export function filesPanel(task, { query: { path = "", after } }) {
   const folders = path.split("/").filter(Boolean);
   const trail = h("span.mono", folderLink("", "/work"),
     folders.map((folder, index) => ["/", folderLink(folders.slice(0, index + 1).join("/"), folder)]));
-  return panel("Files", [trail, h("span.muted", `${bytes(files.size_bytes)} in all`)],
+  return panel(title, [trail, h("span.muted", `${bytes(files.size_bytes)} in all`)],
     loaded(listing, ({ entries, next }) => [
       entries.length === 0 ? empty("This folder is empty.") : table([
         ["Name", "mono", name],

@@ -10,7 +10,7 @@ const LENGTH_MAX = 400_000;
 // eslint-disable-next-line no-control-regex
 const ESCAPES = /\x1b(?:\[[0-?]*[ -/]*(?:[@-~]|$)|\][^\x07\x1b]*(?:\x07|\x1b\\|$)|[ -/]*(?:[0-~]|$))/g;
 
-/** @typedef {{ number: number, kind: string, raw: string }} Line `kind` is a stream's name, or "note". */
+/** @typedef {{ number: number, kind: string, raw: string, rank?: number }} Line `kind` is a stream or "note". */
 
 /**
  * A line without terminal sequences. Of a progress bar that redraws itself, the last state remains.
@@ -31,20 +31,22 @@ export class LogLines {
    * Adds output, which may end within a line or a character.
    * @param {string} kind
    * @param {Uint8Array} bytes
+   * @param {number} [rank] Keeps the lines of this rank apart from the others'.
    */
-  write(kind, bytes) {
-    const stream = this.#streams.get(kind) ?? { decoder: new TextDecoder(), open: null };
-    this.#streams.set(kind, stream);
+  write(kind, bytes, rank) {
+    const key = `${kind} ${rank}`;
+    const stream = this.#streams.get(key) ?? { decoder: new TextDecoder(), open: null };
+    this.#streams.set(key, stream);
     if (stream.open && stream.open.number < this.lines[0].number) stream.open = null;
     stream.decoder.decode(bytes, { stream: true }).split("\n").forEach((piece, index, pieces) => {
       const isEnded = index < pieces.length - 1;
       if (!piece && !isEnded) return;
-      let line = stream.open ?? this.#add(kind, "");
+      let line = stream.open ?? this.#add(kind, "", rank);
       let rest = line.raw + piece;
       if (rest.length > LINE_LENGTH_MAX) rest = rest.slice(rest.lastIndexOf("\r", rest.length - 3) + 1);
       for (; rest.length > LINE_LENGTH_MAX; rest = rest.slice(LINE_LENGTH_MAX)) {
         line.raw = rest.slice(0, LINE_LENGTH_MAX);
-        line = this.#add(kind, "");
+        line = this.#add(kind, "", rank);
       }
       line.raw = rest;
       stream.open = isEnded ? null : line;
@@ -65,9 +67,10 @@ export class LogLines {
   /**
    * @param {string} kind
    * @param {string} raw
+   * @param {number} [rank]
    */
-  #add(kind, raw) {
-    const line = { number: this.#count++, kind, raw };
+  #add(kind, raw, rank) {
+    const line = { number: this.#count++, kind, raw, rank };
     this.lines.push(line);
     return line;
   }

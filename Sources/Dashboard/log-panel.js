@@ -68,15 +68,17 @@ function chooseAttempt({ attempts }, { query }) {
 /**
  * @param {Task} task
  * @param {import("./route.js").Route} route
+ * @param {number} [rank] The only rank to show.
  */
-export function logPanel(task, route) {
+export function logPanel(task, route, rank) {
   if (task.state === "queued" && task.attempts.length === 0) {
     return panel("Log", null, empty("The log appears here when the task starts."));
   }
   const { attempt, chooser } = chooseAttempt(task, route);
-  if (log?.stream.id !== task.id || log.stream.part.attempt !== attempt) {
+  if (log?.stream.id !== task.id || log.stream.part.attempt !== attempt || log.stream.part.rank !== rank) {
     log?.stream.pause();
-    const stream = new LogStream(task.id, outputArrived, attempt === undefined ? { follow: "true" } : { attempt });
+    const stream = new LogStream(task.id, outputArrived,
+      attempt === undefined ? { follow: "true", rank } : { attempt, rank });
     log = { stream, lines: h("div"), count: 0, isBehind: false };
   }
   const { stream } = log;
@@ -85,7 +87,8 @@ export function logPanel(task, route) {
   else stream.resume();
   const isPaused = log.count > 0 && isHeld();
   if (log.isBehind && !isPaused) {
-    const lines = stream.buffer.lines.map((line) => h("div", { key: line.number, class: line.kind }, plain(line)));
+    const lines = stream.buffer.lines.map((line) => h("div", { key: line.number, class: line.kind },
+      rank === undefined && line.rank !== undefined && h("span.muted", `${line.rank}  `), plain(line)));
     Object.assign(log, { lines: h("div", { after: scrollToEnd }, lines), count: lines.length, isBehind: false });
   }
   const isFollowing = attempt === undefined && !stream.hasEnded && !hasEnded(task);
@@ -94,8 +97,9 @@ export function logPanel(task, route) {
     isPaused && (isFollowing || log.isBehind)
       ? h("button", { type: "button", onclick: follow }, "Follow")
       : isFollowing && !stream.error && !isStale() && h("span.muted", "Following"),
+    rank !== undefined && h("span.controls", h("span", `Rank ${rank}`), step("All ranks", { rank: null, path: null })),
     chooser,
-    downloadLink(withQuery(`v1/tasks/${task.id}/logs`, { attempt }),
+    downloadLink(withQuery(`v1/tasks/${task.id}/logs`, { attempt, rank }),
       `${shortID(task.id)}${attempt === undefined ? "" : `-attempt-${attempt}`}.log`, "Download", { class: "button" }),
   ];
   const placeholder = stream.hasEnded ? `The ${chooser ? "attempt" : "task"} printed nothing.` : "No output yet.";

@@ -24,7 +24,8 @@ export class LogStream {
   /**
    * @param {string} id
    * @param {() => void} onChange
-   * @param {{ follow?: "true", attempt?: number, tail?: number }} part Without an attempt, the newest is read.
+   * @param {{ follow?: "true", attempt?: number, tail?: number, rank?: number }} part
+   *   Without an attempt, the newest is read.
    */
   constructor(id, onChange, part) {
     this.id = id;
@@ -87,7 +88,7 @@ export class LogStream {
       const text = atob(frame.data);
       const bytes = new Uint8Array(text.length);
       for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
-      this.buffer.write(frame.stream ?? "stdout", bytes);
+      this.buffer.write(frame.stream ?? "stdout", bytes, frame.rank);
     }
     this.#cursor = frame.cursor ?? this.#cursor;
     this.hasEnded ||= Boolean(frame.end || frame.isPast);

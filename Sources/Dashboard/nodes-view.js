@@ -79,7 +79,8 @@ export function nodeView(route) {
       nodeUsePanel(node, route),
       panel("Timeline", rangeChoices(range), loaded(timeline, (data) => timelineChart(data, [node], 280))),
       panel("Running tasks", h("a", { href: link("tasks", { node: node.name }) }, "All tasks of this node"),
-        loaded(running, (tasks) => (tasks.length > 0 ? taskTable(tasks) : empty("Nothing is running here.")))),
+        loaded(running, (tasks) =>
+          (tasks.length > 0 ? taskTable(tasks, node.name) : empty("Nothing is running here.")))),
     ];
   });
 }

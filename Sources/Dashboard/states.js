@@ -20,6 +20,7 @@ export const SIGNS = {
 const LOOKS = {
   queued: ["idle", "ring"], claimed: ["busy", "play"], starting: ["busy", "play"], running: ["busy", "play"],
   complete: ["good", "tick"], failed: ["bad", "cross"], lost: ["warn", "alert"], preempted: ["warn", "pause"],
+  waiting: ["idle", "ring"], ready: ["busy", "play"],
   alive: ["good", "tick"], suspect: ["warn", "alert"], dead: ["bad", "cross"],
   draining: ["warn", "down"], drained: ["idle", "pause"],
   active: ["good", "tick"], paused: ["idle", "pause"],

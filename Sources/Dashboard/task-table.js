@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { link } from "./route.js";
 import { badge, hasEnded, look, TASK_STATES } from "./states.js";
-import { commandLine, number, shorten, shortID } from "./text.js";
+import { commandLine, number, plural, shorten, shortID } from "./text.js";
 import { remark, runTime, table, when } from "./widgets.js";
 
 /** A cell shows less, and a command can have megabytes. */
@@ -35,27 +35,36 @@ function progress(array) {
     }))));
 }
 
-/** @param {Task} task */
-function title(task) {
+/**
+ * @param {Task} task
+ * @param {string} [node]
+ */
+function title(task, node) {
+  const rank = node && task.ranks?.find((each) => each.node === node);
   const command = shorten(commandLine(task.command), COMMAND_LENGTH_MAX);
   const exit = task.out_of_memory ? "out of memory" : task.exit_code ? `exit ${task.exit_code}` : null;
   return [
     h("a", { href: link(`tasks/${task.id}`), class: !task.name && "mono" }, task.name ?? command),
     task.array && remark(fractionComplete(task.array), "narrow"),
+    rank && remark(`rank ${rank.rank}`),
     remark(hasEnded(task) ? task.state === "failed" && !task.array && exit : task.waits_for),
     remark(task.name && command, "mono"),
   ];
 }
 
-/** @param {Task[]} tasks */
-export const taskTable = (tasks) => table([
+/**
+ * @param {Task[]} tasks
+ * @param {string} [node] The node whose page this is; its rank of each task is named.
+ */
+export const taskTable = (tasks, node) => table([
   ["State", "state", taskBadge],
-  ["Task", "", title],
+  ["Task", "", (task) => title(task, node)],
   ["ID", "short mono muted wider", (task) => shortID(task.id)],
   ["User", "short wide", (task) => userLink(task.submitter)],
   ["Node or progress", "long wide", (task) => (task.array
     ? progress(task.array)
-    : task.node && h("a.quiet", { href: link("tasks", { node: task.node }) }, task.node))],
+    : [task.node && h("a.quiet", { href: link("tasks", { node: task.node }) }, task.node),
+      task.ranks && remark(plural(task.ranks.length, "node"))])],
   ["Submitted", "short number muted wider", (task) => when(task.submitted)],
   ["Run time", "short number", runTime],
 ], tasks, (task) => task.id);

@@ -27,8 +27,10 @@ export function taskView(route) {
   const polled = poll(`v1/tasks/${route.id}`);
   return loaded(polled, (task) => {
     const name = shorten(task.name ?? commandLine(task.command), 80) + (task.member ? ` [${task.member.index}]` : "");
+    const rank = task.ranks?.find((each) => String(each.rank) === route.query.rank);
     const output = () => (mayRead(task)
-      ? [logPanel(task, route), taskUsePanel(task, route), task.state !== "queued" && filesPanel(task, route)]
+      ? [logPanel(task, route, rank?.rank), taskUsePanel(task, route),
+        task.state !== "queued" && filesPanel(task, route, rank ?? task.ranks?.[0])]
       : panel("Log and files", null, empty("Your role shows the log, use and files of your own tasks only.")));
     return [
       heading([h("span.title", name), taskBadge(task)], taskButton(task)),
@@ -36,6 +38,7 @@ export function taskView(route) {
       h("div.columns",
         h("div.stack",
           task.array && memberMap(task, route),
+          ranksPanel(task),
           isWaiting(task) && whyPanel(task),
           task.array ? failedMembers(task, route) : output(),
           attemptsPanel(task), parentsPanel(task)),
@@ -45,11 +48,12 @@ export function taskView(route) {
 }
 
 /**
- * Whether a task is queued, or an array has queued members and no running ones.
+ * Whether a task is queued or gathers its nodes, or an array has queued members and no running ones.
  * @param {Task} task
  */
-const isWaiting = ({ state, array }) =>
-  state === "queued" || Boolean(array?.counts.queued && !array.counts.running && !array.counts.claimed);
+const isWaiting = ({ state, array, ranks }) =>
+  state === "queued" || (state === "claimed" && ranks?.some(({ node }) => !node)) ||
+  Boolean(array?.counts.queued && !array.counts.running && !array.counts.claimed);
 
 /** @param {Task} task */
 function explanations(task) {
@@ -93,6 +97,29 @@ function whyPanel(task) {
 const showLog = () => document.querySelector("[aria-label=Log]")?.scrollIntoView({ block: "nearest" });
 
 /** @param {Task} task */
+function ranksPanel(task) {
+  const { ranks = [] } = task;
+  const placed = ranks.filter(({ node }) => node).length;
+  const result = (/** @type {Rank} */ { exit_code: code, reason, outputs }) => [
+    [code !== undefined && `exit ${code}`, reason].filter(Boolean).join(": "),
+    outputs?.error || outputs?.lost
+      ? h("div.bad", outputs.error ? `files not stored: ${outputs.error}` : "no reachable node has its files")
+      : outputs?.files && remark(`${bytes(outputs.files.size_bytes)} of files`),
+  ];
+  return placed > 0 && panel("Ranks", h("span.muted", `${placed} of ${plural(ranks.length, "node")}`), table([
+    ["#", "tiny muted", ({ rank, node }) => (node && mayRead(task)
+      ? h("a", {
+        href: linkHere({ rank, path: null, after: null }), title: `Show the log and files of rank ${rank}`,
+        onclick: showLog,
+      }, rank)
+      : rank)],
+    ["State", "state", ({ state }) => badge(state)],
+    ["Node", "short", ({ node }) => node],
+    ["Result", "wrap", result],
+  ], ranks, ({ rank }) => String(rank)));
+}
+
+/** @param {Task} task */
 function attemptsPanel(task) {
   const { attempts } = task;
   const hasLogs = mayRead(task) && attempts.filter(({ started }) => started).length > 1;
@@ -101,7 +128,8 @@ function attemptsPanel(task) {
     ["#", "tiny muted", ({ attempt, started }) => (hasLogs && started
       ? h("a", { href: linkHere({ attempt }), title: `Show the log of attempt ${attempt}`, onclick: showLog }, attempt)
       : attempt)],
-    ["State", "state", (attempt) => badge(attempt.preempted_for ? "preempted" : attempt.state)],
+    ["State", "state", (attempt) =>
+      badge(attempt.abandoned ? "requeued" : attempt.preempted_for ? "preempted" : attempt.state)],
     ["Node", "short wide", (attempt) => attempt.node],
     ["Started", "short muted wider", (attempt) => when(attempt.started ?? attempt.claimed)],
     ["Run time", "short wide", runTime],
@@ -178,15 +206,16 @@ function details(task) {
     ["Failed", array?.failed_indices && shorten(array.failed_indices, 400)],
     ["Schedule", task.schedule && h("a", { href: link(`schedules/${task.schedule}`) }, task.name)],
     ["User", userLink(task.submitter)],
-    ["Node", task.node],
+    ["Node", !task.ranks && task.node],
+    ["Nodes", task.ranks && `${task.ranks.length}${spec?.launcher ? ", with a launcher on rank 0" : ""}`],
     ["Exit code", task.exit_code !== null && `${task.exit_code}${task.out_of_memory ? " (out of memory)" : ""}`],
     ["Submitted", fullTime(task.submitted)],
     ["Started", fullTime(task.started)],
     ["Ended", task.ended && hasEnded(task) && [fullTime(task.ended), task.unconfirmed && " (not yet confirmed)"]],
     ["Run time", runTime(task)],
     ["Checkpoint", newestCheckpoint(task)],
-    ["Reserves", reserves?.filter(Boolean).join(", ")],
-    ["Used", use(task)],
+    [task.ranks ? "Per rank" : "Reserves", reserves?.filter(Boolean).join(", ")],
+    [task.ranks ? "Rank 0 used" : "Used", use(task)],
     ["Image", spec?.image],
     ["Timeout", spec?.timeout_seconds && duration(spec.timeout_seconds * 1000)],
     ["Priority", spec?.preemptible ? `${task.priority ?? 0}, preemptible` : task.priority],

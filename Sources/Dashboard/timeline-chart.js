@@ -69,7 +69,8 @@ function pack(spans, lanes) {
 }
 
 /** @param {Span} span */
-const titleOf = ({ name, member }) => shorten(name, 80) + (member === undefined ? "" : ` [${member}]`);
+const titleOf = ({ name, member, rank }) =>
+  shorten(name, 80) + (member === undefined ? "" : ` [${member}]`) + (rank === undefined ? "" : ` [rank ${rank}]`);
 
 /** @param {Span} span */
 function describe(span) {

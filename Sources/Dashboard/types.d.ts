@@ -28,6 +28,7 @@ type UseHistory = { now_ms: number; series: UseSeries[]; omitted: number };
 type Span = {
   task: string; name: string; submitter?: string; node: string; node_id: string; attempt: number; state: string;
   start_ms: number; end_ms?: number; end_estimated?: boolean; member?: number; members?: number; preempted?: boolean;
+  rank?: number;
 };
 type Timeline = {
   now_ms: number; since_ms: number; until_ms: number; attempts: Span[];
@@ -43,12 +44,15 @@ type SubmitterUsage = {
 type Attempt = {
   attempt: number; token: string; node: string; state: string; reason: string;
   exit_code: number | null; claimed: string | null; started: string | null; ended: string | null;
-  began?: { checkpoint?: string; message?: string }; preempted_for?: string;
+  began?: { checkpoint?: string; message?: string }; preempted_for?: string; abandoned?: boolean;
 };
 type Spec = {
   cpus?: number; memory?: number; gpus?: number; image?: string; resources?: string[]; constraints?: string[];
   timeout_seconds?: number; unnamed_limits?: string[];
-  checkpoint?: string; checkpoint_every_seconds?: number; preemptible?: boolean;
+  checkpoint?: string; checkpoint_every_seconds?: number; preemptible?: boolean; launcher?: boolean;
+};
+type Rank = {
+  rank: number; state: string; reason: string; node?: string; exit_code?: number; outputs?: Task["outputs"];
 };
 type Task = {
   id: string; state: string; command: string[]; name: string | null; labels: string[] | null; reason: string;
@@ -61,6 +65,7 @@ type Task = {
   checkpoint?: { time: string; final: boolean; files: { size_bytes: number } };
   checkpoint_warning?: { message: string };
   array?: { members: number; chunks: number; counts: Counts; failed_indices?: string; stop_reason?: string };
+  ranks?: Rank[];
   member?: { array: string; index: number; entry?: string };
   dependencies?: { task: string; condition: string; state?: string; met: boolean; name?: string; command?: string }[];
 };
@@ -72,7 +77,7 @@ type MemberMap = {
 };
 type LogFrame = {
   stream?: string; data?: string; cursor?: string; notice?: string; end?: Task;
-  hasGap?: boolean; isNewAttempt?: boolean; isPast?: boolean;
+  hasGap?: boolean; isNewAttempt?: boolean; isPast?: boolean; rank?: number;
 };
 type TreeEntry = { name: string; path: string; kind: string; size_bytes?: number; target?: string };
 

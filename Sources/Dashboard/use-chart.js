@@ -63,6 +63,7 @@ export function taskUsePanel(task, route) {
     const placeholder = task.state === "running" ? "The first measurement follows in a moment." : "Nothing measured.";
     return [
       chart(series, period, task.spec ?? {}, "reserved") ?? (notes.length === 0 && empty(placeholder)),
+      task.ranks && h("div.caption", "Measured for rank 0."),
       task.member && h("div.caption", "Measured for the member's whole chunk."),
       notes.map((note) => h("div.caption", note)),
     ];

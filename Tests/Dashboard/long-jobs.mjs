@@ -12,7 +12,7 @@ export async function watchesLongJobs(page, ids, helpers) {
 }
 
 /** Checks that the view fits a phone, and that no text has become markup. */
-async function isSound(page) {
+export async function isSound(page) {
   await page.resize(375, 700);
   await page.until("the view fits a phone", () => document.documentElement.scrollWidth === 375);
   assert.equal(await page.run(() => document.querySelectorAll("main img, main b").length), 0);

@@ -10,6 +10,7 @@ import { json } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { Browser, eventually, startDashboard, step } from "./browser.mjs";
 import { watchesLongJobs } from "./long-jobs.mjs";
+import { showsRanks } from "./ranks.mjs";
 
 const { PROGRAMS, DATA_DIR, SHARED, API } = process.env;
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
@@ -47,6 +48,7 @@ try {
   await followsATask(page, ids);
   await worksByKeyboard(page, ids);
   await watchesLongJobs(page, ids, { api, submit, reaches, markup: MARKUP });
+  await showsRanks(page, { api, submit, reaches });
   await keepsOthersOut(page, ids);
   await acts(page, ids);
   await followsRoles(ids);

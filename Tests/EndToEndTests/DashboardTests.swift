@@ -11,7 +11,8 @@ struct DashboardTests {
     @Test func `the page shows the cluster, acts on it, and says when it is stale`() async throws {
         let api = LoopbackAddresses.draw(1)[0]
         let options = [0: ["--api", api], 1: ["--label", "node=node2"]]
-        try await TestCluster.run(of: 2, ownOptions: options) { cluster in
+        try await TestCluster.run(of: 2, options: ["--allow-host-network"], ownOptions: options) {
+            cluster in
             let node = cluster.nodes[0]
             let settings = [
                 "PROGRAMS": Program.folder.path, "DATA_DIR": node.dataDirectory.path,

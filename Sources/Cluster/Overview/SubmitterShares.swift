@@ -26,7 +26,7 @@ package struct SubmitterShares: Sendable {
             let submitter = submission.content.spec.submitter
             if state != .queued {
                 var share = shares[submitter] ?? Share()
-                share.length.running += 1
+                if !record.isRank { share.length.running += 1 }
                 share.reserved = share.reserved + submission.content.spec.resources
                 shares[submitter] = share
             } else if record.isListed {

@@ -10,7 +10,7 @@ package struct TaskSearch: Hashable, Sendable {
     package var filter = TaskFilter()
     /// Any of these submitters; with none, any task.
     package var submitters: Set<String> = []
-    /// The name or ID of the node that has the task's newest attempt, or one of the array's chunks.
+    /// The name or ID of the node that has the task's newest attempt, or one of its chunks or ranks.
     package var node: String?
     /// Only arrays, or only other tasks.
     package var isArray: Bool?
@@ -46,7 +46,7 @@ package struct TaskSearch: Hashable, Sendable {
     package func matches(in table: TableSnapshot) -> [Match] {
         let terms = words.map { SearchTerm($0, names: table.names) }
         let nodes = node.map(table.nodes(named:))
-        let arraysOnNodes = nodes.map { TaskSearch.arrays(on: $0, in: table) } ?? []
+        let ownersOnNodes = nodes.map { TaskSearch.owners(on: $0, in: table) } ?? []
         let hasStates = states.count < TaskState.allCases.count
         let hasFilter = !submitters.isEmpty || filter != TaskFilter()
         var found: [Match] = []
@@ -58,7 +58,7 @@ package struct TaskSearch: Hashable, Sendable {
             if hasFilter, !admits(submission.content.spec) { return }
             let attempt = state == .queued ? nil : record.latestAttempt
             if let nodes, attempt.map({ nodes.contains($0.node) }) != true,
-                !arraysOnNodes.contains(record.id)
+                !ownersOnNodes.contains(record.id)
             {
                 return
             }
@@ -70,16 +70,24 @@ package struct TaskSearch: Hashable, Sendable {
         return found
     }
 
-    private static func arrays(on nodes: Set<NodeID>, in table: TableSnapshot) -> Set<TaskID> {
-        var arrays: Set<TaskID> = []
+    /// The arrays that have a chunk running on some nodes, and the tasks that have a rank there.
+    private static func owners(on nodes: Set<NodeID>, in table: TableSnapshot) -> Set<TaskID> {
+        var owners: Set<TaskID> = []
         table.forEach { record in
+            if record.isRank, let task = record.spec.owningTask.flatMap({ table[$0] }),
+                task.state != .queued, let attempt = task.latestAttempt?.token,
+                let row = record.row(serving: attempt), nodes.contains(row.node),
+                task.state.isTerminal || !row.phase.isTerminal
+            {
+                owners.insert(task.id)
+            }
             guard record.isPart, record.state == .claimed || record.state == .running,
                 let holder = record.latestAttempt?.node, nodes.contains(holder),
                 let array = record.spec.owningArray
             else { return }
-            arrays.insert(array)
+            owners.insert(array)
         }
-        return arrays
+        return owners
     }
 }
 

@@ -41,6 +41,8 @@ package struct Timeline: Sendable {
         package let isEndEstimated: Bool
         /// Whether it was stopped for another task.
         package var isPreempted = false
+        /// Its rank, if the task runs on several nodes.
+        package var rank: Int?
 
         /// The task, or the chunk's array.
         package var task: TaskID { record.id }
@@ -80,6 +82,9 @@ package struct Timeline: Sendable {
         var chunkRows: [ChunkID: FencingToken] = [:]
         table.forEach { record in
             switch record.content.submission.content.spec.arrayRole {
+            case nil where record.isRank:
+                guard let task = record.spec.owningTask.flatMap({ table[$0] }) else { return }
+                addAttempts(of: record, owner: task, chunk: nil)
             case nil: addAttempts(of: record, owner: record, chunk: nil)
             case .array: break
             case .chunk(let chunk):
@@ -114,19 +119,28 @@ package struct Timeline: Sendable {
     private mutating func addAttempts(of record: TaskRecord, owner: TaskRecord, chunk: Int?) {
         guard !record.content.rows.values.isEmpty, admits(owner) else { return }
         let rows = record.attempts
+        let rank = record.content.submission.content.spec.ranks?.number
         for (index, row) in rows.enumerated() {
             guard let start = row.started ?? row.claimed ?? row.ended else { continue }
             let isLast = index == rows.count - 1
             let hasEnded = row.phase.isTerminal || !isLast || record.outcome != nil
             // An attempt without a reported end lasted at most until the next claim, or the close.
             let end = row.ended ?? (isLast ? nil : rows[index + 1].claimed) ?? record.closed
+            var number = record.number(of: row)
+            var state = hasEnded && !row.phase.isTerminal ? .lost : row.phase.state
+            if record.isRank {
+                number = row.reason.rankZero.flatMap(owner.row(_:)).map(owner.number) ?? 0
+            }
+            // A node that was given back before the ranks started is no loss.
+            if rank != nil, state == .lost, row.started == nil, row.ended != nil {
+                state = .canceled
+            }
             add(
                 Attempt(
-                    record: owner, chunk: chunk, node: row.node, number: record.number(of: row),
-                    state: hasEnded && !row.phase.isTerminal ? .lost : row.phase.state,
+                    record: owner, chunk: chunk, node: row.node, number: number, state: state,
                     start: start, end: hasEnded ? max(end ?? start, start) : nil,
                     isEndEstimated: hasEnded && row.ended == nil,
-                    isPreempted: row.reason.preempted != nil))
+                    isPreempted: row.reason.preempted != nil, rank: rank))
         }
     }
 

@@ -15,6 +15,7 @@ struct TimelineView: Encodable {
         let chunk: Int?
         let member: UInt32?
         let members: Int?
+        let rank: Int?
         let node: String
         let nodeID: String
         let attempt: Int
@@ -25,7 +26,8 @@ struct TimelineView: Encodable {
         let preempted: Bool?
 
         enum CodingKeys: String, CodingKey {
-            case task, name, submitter, chunk, member, members, node, attempt, state, preempted
+            case task, name, submitter, chunk, member, members, rank, node, attempt, state,
+                preempted
             case nodeID = "node_id"
             case start = "start_ms"
             case end = "end_ms"
@@ -77,7 +79,8 @@ extension TimelineView.Attempt {
             task: "\(attempt.task)",
             name: spec.name ?? spec.command.commandStart,
             submitter: spec.submitter, chunk: attempt.chunk, member: indices?.first,
-            members: indices?.count, node: nodeName ?? "\(attempt.node)", nodeID: "\(attempt.node)",
+            members: indices?.count, rank: attempt.rank, node: nodeName ?? "\(attempt.node)",
+            nodeID: "\(attempt.node)",
             attempt: attempt.number, state: attempt.state.rawValue,
             start: attempt.start.milliseconds, end: attempt.end?.milliseconds,
             isEndEstimated: attempt.isEndEstimated ? true : nil,
