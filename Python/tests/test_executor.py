@@ -204,6 +204,8 @@ def test_tasks_end_with_python(client, until, program, number):
 def test_a_wrong_option_is_named(project):
     with pytest.raises(TypeError, match="detach"):
         magpie.Executor(detach=True)
+    with pytest.raises(TypeError, match="each call runs on one node"):
+        magpie.Executor(nodes=2)
     with magpie.Executor(memroy="1G") as cluster, pytest.raises(magpie.ClientError, match="memroy"):
         cluster.submit(abs, 1).result()
 

@@ -70,6 +70,10 @@ package enum APIPaths {
 
     /// One task; `fragment` is its ID, or a beginning or end of it that only it has.
     package static func task(_ fragment: String) -> String { "\(tasks)/\(fragment)" }
+    /// A path of a task, for one of its ranks if one is named.
+    package static func path(_ path: String, rank: Int?) -> String {
+        rank.map { "\(path)\(path.contains("?") ? "&" : "?")rank=\($0)" } ?? path
+    }
     /// `POST`: cancels all unfinished tasks with some names and labels.
     package static let bulkCancel = "/v1/tasks/cancel"
     /// The chunks of an array that have ended, and its progress.

@@ -182,6 +182,22 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --priority -5 --preemptible true
                 """#),
         OptionSample(
+            testDescription: "several nodes",
+            request: #"""
+                {"command":["true"],"nodes":4,"launcher":true}
+                """#,
+            wire: #"""
+                KAEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKHAEBOwEHWgMEAQA=
+                """#,
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"grace_seconds":10,"launcher":true,\#
+                "memory":67108864,"network":"host","nodes":4,"on_partition":"rerun","pids":4096,\#
+                "restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --nodes 4 --launcher true
+                """#),
+        OptionSample(
             testDescription: "download patterns",
             request: #"""
                 {"command":["true"],"files":{"download":["out/*.csv"]}}

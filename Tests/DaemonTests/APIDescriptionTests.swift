@@ -44,6 +44,7 @@ import Testing
         task.checkpoint = CheckpointView(folder: "f", files: files, time: "t", final: true)
         task.checkpoint?.ageSeconds = 1
         task.checkpointWarning = CheckpointWarningView(cause: "c", message: "m")
+        task.ranks = []
         #expect(try keys(task) == schema("Task"))
         #expect(try keys(task.checkpoint) == schema("Checkpoint"))
         #expect(try keys(task.checkpointWarning) == schema("CheckpointWarning"))
@@ -55,7 +56,7 @@ import Testing
             attempt: 1, token: "t", node: "n", state: "lost", exitCode: nil, claimed: nil,
             started: nil, ended: nil, reason: "")
         attempt.began = AttemptStartView(checkpoint: "t", caveat: "c", message: "m")
-        attempt.preemptedFor = "t"
+        (attempt.preemptedFor, attempt.abandoned) = ("t", true)
         #expect(try keys(attempt.began) == schema("AttemptStart"))
         #expect(try keys(attempt) == schema("Attempt"))
         var node = NodeView(
@@ -73,7 +74,12 @@ import Testing
                 cpuMicroseconds: 1, memoryPeakBytes: 1, readBytes: 1, writtenBytes: 1),
             memoryBytes: 1, processCount: 1)
         let uncapped = try SpecView(command: ["x"]).spec()
-        let stats = StatsView(id: "i", node: "n", sample: sample, spec: uncapped)
+        var stats = StatsView(id: "i", node: "n", sample: sample, spec: uncapped)
+        stats.rank = 0
+        var rank = RankView(rank: 0, state: "s", node: "n")
+        (rank.exitCode, rank.started, rank.ended) = (0, "t", "t")
+        (rank.usage, rank.outputs) = (stats.usage, OutputsView())
+        #expect(try keys(rank) == schema("Rank"))
         #expect(try keys(stats) == schema("Stats"))
         #expect(try keys(stats.usage) == schema("Usage"))
         #expect(
@@ -85,7 +91,8 @@ import Testing
                 LogFrame(
                     stream: "stdout", time: "t", data: Data(), cursor: "c", end: task, notice: "n",
                     hasGap: true, isNewAttempt: true, isPast: true, member: 1,
-                    memberEnd: MemberEndView(state: "s", exitCode: 0, reason: ""), chunkEnd: 0))
+                    memberEnd: MemberEndView(state: "s", exitCode: 0, reason: ""), chunkEnd: 0,
+                    rank: 0))
                 == schema("LogFrame"))
         #expect(try keys(PruneReply(removed: [], bytes: 1)) == schema("Pruned"))
         let pull = PullRequest(reference: "r", name: "n", credentials: "c", authority: "a")

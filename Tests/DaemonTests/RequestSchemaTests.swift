@@ -56,6 +56,9 @@ import Testing
         "gpus":% | 0 1000000000 | -1 1000000001
         "resources":% | ["a:0"] ["<32*a>=1000000000"] | ["a"] ["A=1"] ["cpu=1"] ["a=1000000001"] ["<33*a>=1"]
         "preemptible":true,% | "restart":"always" "stdin":false | "restart":"never" "stdin":true
+        "nodes":% | 1 1024 null | 0 1025 "2"
+        "launcher":% | false null true,"nodes":2 | true true,"nodes":null
+        "nodes":2,% | "network":"host" "hostname":"@node" "stdin":true "on_partition":"rerun" | "network":"none" "network":"outbound" "userns":true "hostname":"a" "preemptible":true "on_partition":"wait" "array":{"indices":"1"}
         "priority":% | -1000 1000 | -1001 1001
         "not_before":% | "1970-01-01T00:00Z" "2030-12-31t23:59:60.5+0100" | "2030-01-01" "2030-01-01T00:00:00" "1969-01-01T00:00Z" "2030-13-01T00:00Z"
         "user":% | "a:0" "<255*a>" | "" "a:" "a:b:c" "a\tb" "<256*a>"
@@ -71,7 +74,7 @@ import Testing
         "disk":% | 1048576 | 1048575
         "read_only":% | false null | "true" 1
         POST /v1/schedules {%}
-        "cron":"@daily","spec":{"command":["x"],%} | "name":"a" | "name":null "name":"a","stdin":true "name":"a","restart":"always" "name":"a","preemptible":true "name":"a","array":{"indices":"1"}
+        "cron":"@daily","spec":{"command":["x"],%} | "name":"a" "name":"a","nodes":2 | "name":null "name":"a","stdin":true "name":"a","restart":"always" "name":"a","preemptible":true "name":"a","array":{"indices":"1"}
         "spec":{"command":["x"],"name":"a"},"cron":% | "59\t0-23/2\t31\tjan,12\t7" | "" "@reboot" "60\t*\t*\t*\t*" "*\t*\t0\t*\t*" null
         "spec":{"command":["x"],"name":"a"},"cron":"@daily",% | "overlap":null "deadline_seconds":10 "time_zone":"UTC" | "overlap":"x" "deadline_seconds":9 "deadline_seconds":1000000001 "time_zone":""
         POST /v1/tasks/cancel %
@@ -117,6 +120,7 @@ import Testing
         ?stream | "stderr" | "both"
         ?from | "1.2-0-0" | "0-0" "1-0-0"
         ?attempt | 4294967295 | 4294967296 -1
+        ?rank | 0 1023 | -1 1024 "x"
         ?timestamps | true | 1
         GET /v1/history
         ?range | "24h" "90" | "" "x" "-1"

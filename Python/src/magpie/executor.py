@@ -45,6 +45,11 @@ class Executor(concurrent.futures.Executor):
         for name in _RESERVED:
             if name in options:
                 raise TypeError(f"an Executor takes no {name!r}; see max_workers and chunksize")
+        if options.get("nodes") is not None or options.get("launcher"):
+            raise TypeError(
+                "an Executor takes no 'nodes' or 'launcher', since each call runs on one node; "
+                "use Client.submit for a command on several nodes"
+            )
         self._client = Client(node)
         self._max_workers = max_workers
         self._options: dict[str, Option] = {"cpus": 1, **options}

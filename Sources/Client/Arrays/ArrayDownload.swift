@@ -4,7 +4,7 @@ import Glibc
 import Model
 import Synchronization
 
-/// Merges the files of an array's chunks into one local folder.
+/// Merges the files of an array's chunks, or of a task's ranks, into one local folder.
 ///
 /// The first chunk to bring a path gets it. Other versions are saved beside it under their
 /// member's index, and reported. Its calls must not overlap, except for `halt`.
@@ -18,6 +18,10 @@ final class ArrayDownload: @unchecked Sendable {
     private(set) var unmatched: [String] = []
     /// The `RetryChunks.replacements` of a retry.
     var replacements: [BlobDigest: [BlobDigest]] = [:]
+    /// Whether each chunk stands for a rank.
+    var isOfRanks = false
+    /// Whether the files are final, and no snapshots.
+    var hasEnded = true
 
     private var api: BlobAPI
     private let request: FileSelection.Request
@@ -92,11 +96,12 @@ final class ArrayDownload: @unchecked Sendable {
         if conflictCount > Self.messagesMax {
             Output.error(
                 "client: saved \(conflictCount - Self.messagesMax) more files as NAME.task-INDEX; "
-                    + "give each member's files their own names")
+                    + "give each \(noun)'s files their own names")
         }
         if failureCount > Self.messagesMax {
             Output.error(
-                "client: the files of \(failureCount - Self.messagesMax) more chunks are missing")
+                "client: the files of \(failureCount - Self.messagesMax) more "
+                    + "\(isOfRanks ? "ranks" : "chunks") are missing")
         }
     }
 
@@ -138,7 +143,7 @@ final class ArrayDownload: @unchecked Sendable {
         let selection = try FileSelection(request, in: manifest, from: source)
         if selection.omitsGit { local.noteOmittedGit() }
         guard selection.entryCount > 0 else { return }
-        var options = local.options(for: selection, into: destination)
+        var options = local.options(for: selection, into: destination, hasEnded: hasEnded)
         options.author += " \(chunk.indices)"
         options.isExcluded = try excluding(retriedFilesOf: manifest, and: options.isExcluded)
         // The first chunk creates the copy, which later ones must not take for a folder to copy into.
@@ -179,19 +184,25 @@ final class ArrayDownload: @unchecked Sendable {
         }
     }
 
+    private var noun: String { isOfRanks ? "rank" : "member" }
+
+    private func name(of chunk: ChunkView) -> String {
+        isOfRanks ? "rank \(chunk.number)" : chunk.members
+    }
+
     private func report(_ conflict: MergeConflict, _ chunk: ChunkView) {
         conflictCount += 1
         guard conflictCount <= Self.messagesMax else { return }
         Output.error(
             TreeDownload.message(
-                conflict, change: "another member wrote too, or which has changed here",
-                version: "the version of \(chunk.members)"))
+                conflict, change: "another \(noun) wrote too, or which has changed here",
+                version: "the version of \(name(of: chunk))"))
     }
 
     private func fail(_ chunk: ChunkView, _ cause: String) {
         failureCount += 1
         guard failureCount <= Self.messagesMax else { return }
-        Output.error("client: the files of \(chunk.members) are missing: \(cause)")
+        Output.error("client: the files of \(name(of: chunk)) are missing: \(cause)")
     }
 
     /// Waits for the next tick of the clock that stamps files, and returns it in Unix nanoseconds.

@@ -8,8 +8,10 @@ struct FileNotices {
     private static let shownMax = 5
 
     /// Prints the notices of one task.
-    static func show(_ outputs: OutputsView?, of task: String? = nil) {
-        for notice in outputs?.notices ?? [] {
+    static func show(_ view: TaskView, of task: String? = nil) {
+        var shown: Set<String> = []
+        for notice in view.allOutputs.flatMap({ $0.notices ?? [] })
+        where shown.insert(notice).inserted {
             Output.error("client: \(task.map { "task \($0): " } ?? "")\(notice)")
         }
     }

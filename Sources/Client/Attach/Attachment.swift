@@ -19,8 +19,8 @@ struct Attachment {
     var isOfOneAttempt = false
     /// Which part of the output is asked for: parameters of the request, such as `tail=5`.
     var selection: [String] = []
-    /// Puts times before lines, if asked to.
-    var stamps: LineTimestamper?
+    /// How lines are shown.
+    var lines = LogLines()
     /// Whether the task has dependencies, which a person is told about.
     var hasParents = false
     /// The wait of which the person was told at the submission.
@@ -62,7 +62,7 @@ struct Attachment {
         var lastOutput = ContinuousClock.now
         var isGapTold = false
         var hasGap = false
-        var stamps: LineTimestamper?
+        var lines = LogLines()
 
         /// Notes what a frame says of the output; what a lost attempt lacks is no loss to a later one.
         mutating func heed(_ frame: LogFrame) {
@@ -89,14 +89,13 @@ struct Attachment {
                 checkpoints: checkpoints)
             : nil
         defer { hint?.cancel() }
-        var progress = Progress()
-        progress.stamps = stamps
-        defer { showRest(progress.stamps) }
+        var progress = Progress(lines: lines)
+        defer { try? deliver(progress.lines.finish()) }
         while true {
             do {
                 switch try await readFrames(&progress) {
                 case .ended(let task): return Ending(task: task, hasGap: progress.hasGap)
-                case .past: return Ending()
+                case .past: return Ending(hasGap: progress.hasGap)
                 case .broken: break
                 }
             } catch let error as ServerError {
@@ -161,10 +160,7 @@ struct Attachment {
                 guard frame.cursor != nil || frame.end != nil || frame.isPast == true else {
                     continue
                 }
-                for frame in held {
-                    try show(frame, &progress.stamps)
-                    progress.heed(frame)
-                }
+                for frame in held { try show(frame, &progress) }
                 held = []
                 if let end = frame.end { return .ended(end) }
                 if frame.isPast == true { return .past }
@@ -174,40 +170,36 @@ struct Attachment {
     }
 
     /// Shows the output that there is, without waiting for more.
-    func showOnce() async throws {
+    @discardableResult
+    func showOnce() async throws -> Ending {
         let parameters = selection.isEmpty ? "" : "?" + selection.joined(separator: "&")
         let body = try await connection.stream(
             "\(APIPaths.task(task))/logs\(parameters)", accept: APIPaths.frames)
         var lines = FrameLines<LogFrame>()
-        var stamps = stamps
-        defer { showRest(stamps) }
+        var progress = Progress(lines: self.lines)
+        defer { try? deliver(progress.lines.finish()) }
         do {
             for try await chunk in body {
-                for frame in try lines.take(chunk.readableBytesView) { try show(frame, &stamps) }
+                for frame in try lines.take(chunk.readableBytesView) { try show(frame, &progress) }
             }
         } catch let error where Unreachable.isBreak(error) {
             throw Unreachable(node: connection.name, error)
         }
+        return Ending(hasGap: progress.hasGap)
     }
 
-    /// Lines that have no end yet are shown when nothing follows.
-    private func showRest(_ stamps: LineTimestamper?) {
-        guard var stamps else { return }
-        for (isError, bytes) in stamps.finish() { try? Output.deliver(bytes, to: isError ? 2 : 1) }
-    }
-
-    private func show(_ frame: LogFrame, _ stamps: inout LineTimestamper?) throws {
+    private func show(_ frame: LogFrame, _ progress: inout Progress) throws {
         if let notice = frame.notice { Output.error("client: \(notice)") }
-        guard let data = frame.data else { return }
-        let isError = frame.stream == "stderr"
-        guard isError ? showsStderr : showsStdout else { return }
-        let bytes =
-            stamps?.take(
-                data, isError: isError,
-                time: ClockZone.local.text(frame.time ?? "", showsMilliseconds: true))
-            ?? Array(data)
+        try deliver(progress.lines.take(frame))
+        if frame.end != nil { try deliver(progress.lines.finish()) }
+        progress.heed(frame)
+    }
+
+    private func deliver(_ pieces: [LogLines.Piece]) throws {
         do {
-            try Output.deliver(bytes, to: isError ? 2 : 1)
+            for (isError, bytes) in pieces where isError ? showsStderr : showsStdout {
+                try Output.deliver(bytes, to: isError ? 2 : 1)
+            }
         } catch {
             throw isInteractive
                 ? Attachment.failure(of: error, task: task) : error.ending(errorCode: 1)

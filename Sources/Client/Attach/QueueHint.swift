@@ -53,7 +53,7 @@ struct QueueHint {
         if Self.passingKinds.contains(wait.kind), lastKind != wait.kind { return nil }
         guard wait.reason != told?.reason else { return nil }
         told = wait
-        let hasDetails = ["turn", "no_room", "kept_room"].contains(wait.kind)
+        let hasDetails = ["turn", "no_room", "kept_room", "ranks"].contains(wait.kind)
         return wait.text + (hasDetails ? "; see: client why \(task.id)" : "")
     }
 }

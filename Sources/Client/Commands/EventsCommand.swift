@@ -129,6 +129,9 @@ struct RepeatFilter {
     /// Whether the task looks as it did in its previous event.
     mutating func isRepeat(_ task: TaskView) -> Bool {
         if latest.count == Self.countMax, latest[task.id] == nil { latest = [:] }
+        var task = task
+        // The stages of its ranks are no events of a task.
+        if task.ranks != nil { (task.ranks, task.waitsFor) = (nil, nil) }
         let hash = task.hashValue
         return latest.updateValue(hash, forKey: task.id) == hash
     }

@@ -15,7 +15,8 @@ struct ExecCommand: AsyncParsableCommand {
             The command runs as the task's user and shares the task's files, network and limits. \
             The command and its child processes are stopped when this client exits, the task \
             finishes, or the daemon on the task's node stops. Options must come before the task \
-            ID. A name that could mean several tasks is refused.
+            ID. A name that could mean several tasks is refused. In a task with --nodes, the \
+            command runs in rank 0 unless --rank names another.
 
             Example:
               client exec -it 3f9a sh
@@ -44,6 +45,7 @@ struct ExecCommand: AsyncParsableCommand {
         name: [.customShort("w"), .long],
         help: ArgumentHelp("Working directory (default: the task's).", valueName: "path"))
     var workdir: String?
+    @OptionGroup var rank: RankOption
     @Argument(
         parsing: .captureForPassthrough,
         help: ArgumentHelp(
@@ -61,8 +63,11 @@ struct ExecCommand: AsyncParsableCommand {
             terminal?.restoreAtSignals()
             defer { terminal?.restore() }
             let path = try await connection.pathOfOnlyTask(task)
+            if rank.number != nil {
+                try rank.check(try await connection.ask(.GET, path, as: TaskView.self))
+            }
             let body = try await connection.stream(
-                "\(path)/exec", method: .POST, request,
+                APIPaths.path("\(path)/exec", rank: rank.number), method: .POST, request,
                 accept: APIPaths.frames)
             let end = try await follow(body, connection, terminal)
             terminal?.restore()

@@ -9,7 +9,8 @@ struct KillCommand: AsyncParsableCommand {
         discussion: """
             Only the task's main process gets the signal, and the task's restart policy still \
             applies. To stop all of its processes and prevent a restart, use 'client cancel'. \
-            A name that could mean several tasks is refused; --name selects them all.
+            A name that could mean several tasks is refused; --name selects them all. With --nodes \
+            every rank gets the signal, and with --launcher only rank 0.
 
             Example:
               client kill -s HUP --name web

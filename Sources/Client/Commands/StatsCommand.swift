@@ -11,7 +11,7 @@ struct StatsCommand: AsyncParsableCommand {
             Without IDs, shows all running tasks except those whose nodes do not respond. With \
             --follow, repeats until the tasks finish; the CPU column then shows the percentage of \
             one core used between two samples. An array has a row for each running chunk, under \
-            the ID of the chunk's first member.
+            the ID of the chunk's first member. A task with --nodes has a row for each running rank.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -19,6 +19,7 @@ struct StatsCommand: AsyncParsableCommand {
     @Flag(name: [.customShort("f"), .long], help: "Take a new sample every second.")
     var follow = false
     @OptionGroup var selector: TaskSelector
+    @OptionGroup var rank: RankOption
     @Argument(help: .tasks)
     var ids: [String] = []
 
@@ -33,8 +34,14 @@ struct StatsCommand: AsyncParsableCommand {
         var cpuSeconds: Double
     }
 
+    /// A task or member to measure, or one rank of a task.
+    private typealias Target = (id: String, rank: Int?)
+
     func validate() throws {
         if selector.isGiven { try selector.check(ids) }
+        guard rank.number == nil || !ids.isEmpty else {
+            throw ValidationError("--rank needs a task; name one.")
+        }
     }
 
     func run() async throws {
@@ -52,12 +59,14 @@ struct StatsCommand: AsyncParsableCommand {
         }
     }
 
-    /// The whole IDs of the named tasks; of several, unknown ones are told about and left out.
-    private func findTasks(_ connection: Connection) async throws -> [String] {
-        var found: [String] = []
+    /// The named tasks; of several, unknown ones are told about and left out.
+    private func findTasks(_ connection: Connection) async throws -> [TaskView] {
+        var found: [TaskView] = []
         for id in ids {
             do {
-                found.append(try await connection.findTask(id).id)
+                let task = try await connection.findTask(id)
+                try rank.check(task)
+                found.append(task)
             } catch let error as ServerError where ids.count > 1 {
                 Output.error("client: \(error.message)")
             }
@@ -66,29 +75,35 @@ struct StatsCommand: AsyncParsableCommand {
     }
 
     /// Measures what was asked for; of several, those that don't run are told about and left out.
-    private func measure(_ named: [String], _ connection: Connection) async throws -> (
+    private func measure(_ named: [TaskView], _ connection: Connection) async throws -> (
         [StatsView], hasArrays: Bool
     ) {
-        var wanted = named
+        var wanted = named.flatMap(targets)
         var arrays: Set<String> = []
         if ids.isEmpty {
             try await selector.forEachTask(in: [.running], connection) { task in
-                if task.array == nil { wanted.append(task.id) } else { arrays.insert(task.id) }
+                if task.array == nil { wanted += targets(in: task) } else { arrays.insert(task.id) }
             }
-            wanted += try await runningChunks(of: arrays, connection)
+            wanted += try await runningChunks(of: arrays, connection).map { ($0, nil) }
         }
         var stats: [StatsView] = []
-        for id in wanted {
+        for (id, rank) in wanted {
             do {
-                stats.append(
-                    try await connection.ask(
-                        .GET, "\(try Connection.task(id))/stats", as: StatsView.self))
-            } catch let error as ServerError where ids.count != 1 || follow {
+                let path = APIPaths.path("\(try Connection.task(id))/stats", rank: rank)
+                stats.append(try await connection.ask(.GET, path, as: StatsView.self))
+            } catch let error as ServerError where ids.count != 1 || wanted.count > 1 || follow {
                 // A task of the whole list may have ended since.
                 if !ids.isEmpty, !follow { Output.error("client: \(error.message)") }
             }
         }
         return (stats, !arrays.isEmpty)
+    }
+
+    private func targets(in task: TaskView) -> [Target] {
+        guard rank.number == nil, task.state == "running", let ranks = task.ranks else {
+            return [(task.id, rank.number)]
+        }
+        return ranks.filter { $0.ended == nil || $0.rank == 0 }.map { (task.id, $0.rank) }
     }
 
     /// The first member of each running chunk; the members of a chunk share one container.
@@ -112,7 +127,11 @@ struct StatsCommand: AsyncParsableCommand {
     private func show(_ stats: [StatsView], _ marks: inout [String: Mark]) throws {
         switch list.output {
         case .json: try Output.line(try json(stats), isFollowed: follow)
-        case .name: for task in stats { try Output.line(task.id, isFollowed: follow) }
+        case .name:
+            var shown: Set<String> = []
+            for task in stats where shown.insert(task.id).inserted {
+                try Output.line(task.id, isFollowed: follow)
+            }
         case .table, .wide:
             var table = Table(
                 header: [
@@ -130,6 +149,10 @@ struct StatsCommand: AsyncParsableCommand {
                     "\(task.pids)",
                 ])
             }
+            if stats.contains(where: { $0.rank != nil }) {
+                let column = ["RANK"] + stats.map { $0.rank.map { "\($0)" } ?? "-" }
+                table.rows = zip(table.rows, column).map { $0 + [$1] }
+            }
             for line in table.lines { try Output.line(line, isFollowed: follow) }
         }
     }
@@ -137,8 +160,9 @@ struct StatsCommand: AsyncParsableCommand {
     /// What a task used of a core since it was measured last.
     private static func share(of task: StatsView, _ marks: inout [String: Mark]) -> String {
         let now = Mark(time: .now, cpuSeconds: task.usage.cpuSeconds)
-        defer { marks[task.id] = now }
-        guard let before = marks[task.id] else { return "-" }
+        let key = "\(task.id) \(task.rank ?? 0)"
+        defer { marks[key] = now }
+        guard let before = marks[key] else { return "-" }
         let passed = (now.time - before.time) / .seconds(1)
         guard passed > 0 else { return "-" }
         return String(format: "%.0f%%", (now.cpuSeconds - before.cpuSeconds) / passed * 100)

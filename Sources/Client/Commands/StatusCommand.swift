@@ -15,7 +15,8 @@ struct StatusCommand: AsyncParsableCommand {
             with the task's row of 'client list'.
 
             For an array it shows the members by state, the failed indices and the limits. For a \
-            task with dependencies it shows which parents it waits for.
+            task with dependencies it shows which parents it waits for, and for one with --nodes \
+            its ranks.
             """)
 
     /// How long the page waits for a running task's usage; it is shown without it after that.

@@ -21,7 +21,8 @@ struct LogsCommand: AsyncParsableCommand {
         commandName: "logs", abstract: "Print a task's output.",
         discussion: """
             Works through any node, wherever the task ran. For an array, prints the output of the \
-            chunks that have ended, in order of index; --tail then counts for each member.
+            chunks that have ended, in order of index; --tail then counts for each member. For a task \
+            with --nodes, prints one rank after the other, or with --follow their lines as they come.
 
             Examples:
               client logs -f 3f9a
@@ -56,8 +57,9 @@ struct LogsCommand: AsyncParsableCommand {
     var timestamps = false
     @Flag(help: "Show only standard output.") var stdout = false
     @Flag(help: "Show only standard error.") var stderr = false
-    @Flag(help: "Prefix each line of an array's output with the member's index and a tab.")
+    @Flag(help: "Prefix each line with the index of its array member, or its rank, and a tab.")
     var tag = false
+    @OptionGroup var rank: RankOption
     @Argument(help: .taskOrMember) var id: String
 
     func run() async throws {
@@ -67,15 +69,21 @@ struct LogsCommand: AsyncParsableCommand {
             let isBoth = stdout == stderr
             // The whole ID: a part of it may fit more tasks by and by.
             let task = try await connection.findTask(id)
+            try rank.check(task)
             if task.array != nil { return try await printArray(task.id, selection, connection) }
-            guard !tag else { throw ClientFailure("--tag needs an array, and \(id) is not one") }
+            guard !tag || task.ranks != nil else {
+                throw ClientFailure("--tag needs an array or ranks, and \(id) has neither")
+            }
             let attachment = Attachment(
                 connection: connection, task: task.id, showsStdout: isBoth || stdout,
                 showsStderr: isBoth || stderr, isInteractive: false,
                 isOfOneAttempt: attempt != nil, selection: selection,
-                stamps: timestamps ? LineTimestamper() : nil)
-            guard follow else { return try await attachment.showOnce() }
-            if let gap = try await attachment.follow().gap { throw ClientFailure(gap) }
+                lines: LogLines(hasTimes: timestamps, isTagged: tag, urgentRank: rank.number))
+            let ending = try await follow ? attachment.follow() : attachment.showOnce()
+            if let gap = ending.gap { throw ClientFailure(gap) }
+            if ending.hasGap, task.ranks != nil {
+                throw ClientFailure("some of the ranks' output is missing")
+            }
         }
     }
 
@@ -104,6 +112,7 @@ struct LogsCommand: AsyncParsableCommand {
             parameters.append("tail=\(count)")
         }
         if let attempt { parameters.append("attempt=\(attempt)") }
+        if let rank = rank.number { parameters.append("rank=\(rank)") }
         if stdout != stderr { parameters.append("stream=\(stdout ? "stdout" : "stderr")") }
         if timestamps { parameters.append("timestamps=true") }
         // Durations count from now, also when the connection is made anew: they are settled here.
@@ -228,12 +237,12 @@ struct WhyCommand: AsyncParsableCommand {
     @Argument(help: .taskIDOrName) var id: String
 
     func run() async throws {
-        let reasons = try await reporting {
+        let (task, reasons) = try await reporting {
             let connection = try Connection(common.node)
             let task = try await connection.findTask(id)
-            return try await connection.ask(
-                .GET, "\(try Connection.task(task.id))/why", as: [WhyView].self
-            ).sorted { $0.node < $1.node }
+            let reasons = try await connection.ask(
+                .GET, "\(try Connection.task(task.id))/why", as: [WhyView].self)
+            return (task, reasons.sorted { $0.node < $1.node })
         }
         switch list.output {
         case .json: Output.line(try json(reasons))
@@ -244,7 +253,9 @@ struct WhyCommand: AsyncParsableCommand {
             for line in table.lines { Output.line(line) }
             var summary = StatusPage.lines(of: reasons.first?.waiting.map(StatusPage.fields) ?? [])
             if let ahead = reasons.first?.ahead { summary.append("Ahead of this task: \(ahead).") }
-            for line in summary.isEmpty ? [] : [""] + summary { Output.line(line) }
+            for section in [RankText.table(of: task), summary] where !section.isEmpty {
+                for line in [""] + section { Output.line(line) }
+            }
         }
     }
 }

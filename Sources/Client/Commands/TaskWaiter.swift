@@ -71,7 +71,7 @@ struct TaskWaiter {
 
     private mutating func note(_ task: TaskView, hasWaited: Bool) {
         // A request that waits also waits, within limits, for the copy of the outputs.
-        let isCopying = task.unconfirmed && task.outputs != nil && !hasWaited
+        let isCopying = task.unconfirmed && !task.allOutputs.isEmpty && !hasWaited
         // Only an array's last result tells whether all its files were stored.
         let lacksResults = task.unconfirmed && task.array != nil && task.spec?.files != nil
         if task.isTerminal, !isCopying, !lacksResults { close(task.id, .success(task)) }
@@ -86,8 +86,11 @@ struct TaskWaiter {
     ///
     /// `name` is the task's ID, if there are several.
     static func code(of task: TaskView, name: String?) -> Int32 {
-        FileNotices.show(task.outputs, of: name)
+        FileNotices.show(task, of: name)
         let code = Attachment.code(of: task, name: name)
+        if task.ranks != nil, task.spec?.files != nil {
+            return RankFiles(of: task).reportLosses(name: name) && code == 0 ? 125 : code
+        }
         guard let error = task.outputs?.error else { return code }
         let subject = name.map { "task \($0)" } ?? (task.array == nil ? "the task" : "the array")
         let source = task.array == nil ? task.id : "\(task.id)_INDEX"

@@ -269,11 +269,13 @@ struct Connection: Sendable {
     }
 
     /// Joins a local connection, which lives on `loop`, to a port of a task.
-    func forward(_ local: SpliceEnd, on loop: any EventLoop, to port: UInt16, of task: String)
-        async throws
-    {
+    func forward(
+        _ local: SpliceEnd, on loop: any EventLoop, to port: UInt16, of task: String,
+        rank: Int? = nil
+    ) async throws {
         var request = HTTPRequestHead(
-            version: .http1_1, method: .POST, uri: APIPaths.forward(task, port: port))
+            version: .http1_1, method: .POST,
+            uri: APIPaths.path(APIPaths.forward(task, port: port), rank: rank))
         request.headers.add(name: "host", value: name.hasPrefix("unix:") ? "localhost" : name)
         request.headers.add(name: "content-length", value: "0")
         if let authorization { request.headers.add(name: "authorization", value: authorization) }

@@ -21,7 +21,8 @@ struct CopyCommand: AsyncParsableCommand {
 
             An array gives the files of all its chunks that have ended, merged. If several wrote \
             the same path, the other versions are saved as NAME.task-INDEX. ID_17 gives the files \
-            of member 17, and of the other members of its chunk.
+            of member 17, and of the other members of its chunk. The files of a task with --nodes \
+            are merged in the same way, unless --rank names one rank.
 
             Examples:
               client cp $id: results/
@@ -36,6 +37,7 @@ struct CopyCommand: AsyncParsableCommand {
         name: [.short, .long],
         help: "Replace local files even if they have changed; the old versions are kept.")
     var force = false
+    @OptionGroup var rank: RankOption
     @Argument(
         help: ArgumentHelp(
             "Task name, ID, or a unique prefix or suffix of the ID; then a colon and the path.",
@@ -81,8 +83,14 @@ struct CopyCommand: AsyncParsableCommand {
                     "task \(task.id) belongs to \(submitter), and the role user may copy only its "
                         + "own files; ask the owner or an administrator")
             }
+            try rank.check(task)
             let found: TaskTree
-            if task.array == nil {
+            if let ranks = try await RankCopy(of: task, only: rank.number, path: path, api) {
+                if destination != "-" {
+                    return try await ranks.copy(into: destination, force: force)
+                }
+                found = TaskTree(digest: try await ranks.onlyTree(), task: task)
+            } else if task.array == nil {
                 found = try await TaskTree.find(of: task, path: path, api.connection)
             } else {
                 let array = ArrayCopy(api: api, array: task, path: path)

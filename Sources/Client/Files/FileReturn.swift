@@ -23,7 +23,7 @@ struct FileReturn: Sendable {
     ///
     /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
     func run(for task: TaskView) async -> Int32? {
-        if let error = task.outputs?.error {
+        if task.ranks == nil, let error = task.outputs?.error {
             Output.error(
                 "client: the task's files were not stored: \(error); its node may keep them "
                     + "for a while; to rescue some, run: client cp \(task.id):PATH .")
@@ -31,20 +31,30 @@ struct FileReturn: Sendable {
         }
         // An attempt that was lost or handed back has left no outputs but its checkpoint.
         let checkpoint = patterns.isEmpty && task.state != "complete" ? task.checkpoint : nil
-        guard let files = task.outputs?.files ?? checkpoint?.files else {
-            if task.started != nil, task.state != "lost" { report(unmatched: patterns) }
-            return nil
+        var ranks = RankFiles(of: task)
+        if ranks.trees[0] == nil { ranks.trees[0] = checkpoint?.files }
+        let hasFiles = isWanted || task.allOutputs.contains { $0.files != nil || $0.error != nil }
+        let code: Int32? = hasFiles && ranks.reportLosses() ? 125 : nil
+        let own = task.outputs?.files ?? checkpoint?.files
+        guard let files = task.ranks == nil ? own : ranks.total else {
+            if task.started != nil, task.state != "lost", code == nil {
+                report(unmatched: patterns)
+            }
+            return code
         }
         let command = FileReturn.command(for: task.id)
         guard isWanted else {
             Output.error(
                 "client: the task wrote files (\(UsageText.bytes(files.sizeBytes))); to get "
                     + "them, run: \(command)")
-            return nil
+            return code
         }
         do {
-            try await reporting(code: 125) { try await download(files.tree(), of: task) }
-            return nil
+            try await reporting(code: 125) {
+                guard task.ranks == nil else { return try await download(ranks, of: task) }
+                try await download(files.tree(), of: task)
+            }
+            return code
         } catch {
             let failure = error as? ClientFailure ?? ClientFailure("\(error)", code: 125)
             Output.error(
@@ -67,6 +77,17 @@ struct FileReturn: Sendable {
             guard !patterns.isEmpty else { return }
             report(unmatched: try DownloadGlobs(patterns).unmatched(in: manifest, from: source))
         }
+    }
+
+    private func download(_ ranks: RankFiles, of task: TaskView) async throws {
+        let download = ArrayDownload(
+            .all(patterns: patterns), of: task.id, into: folder, api, cache: cache)
+        if catchesSignals { download.interruption.begin() }
+        try await ranks.merge(with: download)
+        guard download.failureCount == 0 else {
+            throw ClientFailure("those of some ranks are missing", code: 125)
+        }
+        if ranks.causes.isEmpty { report(unmatched: download.unmatched) }
     }
 
     /// Says that these patterns matched nothing.

@@ -12,7 +12,7 @@ struct TaskTree: Sendable {
     var checkpoint: CheckpointView?
 
     /// How long a failed snapshot is repeated: a task that is ending stores its outputs first.
-    private static let endingMax: Duration = .seconds(20)
+    static let endingMax: Duration = .seconds(20)
 
     /// Finds the tree that holds `path`, which is empty for all outputs.
     ///
@@ -107,12 +107,19 @@ struct TaskTree: Sendable {
     private static func snapshot(
         of task: TaskView, path: String, _ connection: Connection
     ) async throws -> TaskTree {
+        let view = try await snapshot(of: task.id, rank: nil, path: path, connection)
+        return TaskTree(digest: try view.tree().digest, task: task)
+    }
+
+    /// Has the node of a task or rank store the files that `path` may select.
+    static func snapshot(
+        of task: String, rank: Int?, path: String, _ connection: Connection
+    ) async throws -> TreeView {
         let start =
             path.isEmpty ? nil : DownloadGlobs.literalStart(of: try TreePath(path)).description
-        let view = try await connection.ask(
-            .POST, "\(APIPaths.task(task.id))/snapshot", SnapshotRequest(path: start),
-            as: TreeView.self, timeout: BlobAPI.treeWait)
-        return TaskTree(digest: try view.tree().digest, task: task)
+        return try await connection.ask(
+            .POST, APIPaths.path("\(APIPaths.task(task))/snapshot", rank: rank),
+            SnapshotRequest(path: start), as: TreeView.self, timeout: BlobAPI.treeWait)
     }
 }
 

@@ -12,7 +12,8 @@ struct ForwardCommand: AsyncParsableCommand {
             network. Prints one URL for each port, and runs until the task ends or you press Ctrl-C.
 
             Connections wait while the task is queued. If the task moves to another node, new \
-            connections go there.
+            connections go there. In a task with --nodes they go to rank 0 unless --rank names \
+            another.
 
             Examples:
               client forward train 6006
@@ -20,6 +21,7 @@ struct ForwardCommand: AsyncParsableCommand {
             """)
 
     @OptionGroup var common: CommonOptions
+    @OptionGroup var rank: RankOption
     @Argument(help: .taskOrMember)
     var id: String
     @Argument(
@@ -43,7 +45,7 @@ struct ForwardCommand: AsyncParsableCommand {
                 .GET, try await node.pathOfOnlyTask(id), as: TaskView.self)
             let mappings = try PortMapping.list(ports)
             try await check(task, port: mappings[0].remote, node)
-            let forwarder = PortForwarder(through: node)
+            let forwarder = PortForwarder(through: node, rank: rank.number)
             for mapping in try await forwarder.listen(on: mappings) {
                 Output.line(mapping.url)
             }
@@ -64,6 +66,7 @@ struct ForwardCommand: AsyncParsableCommand {
                 "task \(task.id) is an array; name a member, as in: client forward "
                     + "\(task.id)_INDEX \(ports.joined(separator: " "))")
         }
+        try rank.check(task)
         guard !task.isTerminal else {
             throw ClientFailure("task \(task.id) has already ended (\(task.state))")
         }

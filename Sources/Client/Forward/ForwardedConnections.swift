@@ -42,7 +42,7 @@ final class ForwardedConnections: Sendable {
     func noteWait() { state.withLock { $0.isRunning = false } }
 
     /// Notes that the task runs; connections to an earlier attempt, whose node may be gone, are closed.
-    func noteAttempt(of task: TaskView, isStarting: Bool) {
+    func noteAttempt(of task: TaskView, rank: Int? = nil, isStarting: Bool) {
         let stale: [any NIOCore.Channel]? = state.withLock { state in
             state.isRunning = true
             let earlier = state.latest?.number
@@ -54,8 +54,9 @@ final class ForwardedConnections: Sendable {
             return state.open.values.filter { $0.phase == .joined(attempt: earlier) }.map(\.channel)
         }
         guard let stale else { return }
+        let node = task.ranks?.first { $0.rank == rank }?.node ?? task.node
         Output.error(
-            "client: forwarding to attempt \(task.attempt) on node \(task.node ?? "?"); earlier "
+            "client: forwarding to attempt \(task.attempt) on node \(node ?? "?"); earlier "
                 + "connections are closed")
         for channel in stale { channel.close(promise: nil) }
     }

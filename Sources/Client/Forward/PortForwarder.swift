@@ -7,6 +7,7 @@ import NIOPosix
 /// Listens on loopback, and carries each connection to a task, wherever and whenever that runs.
 final class PortForwarder: Sendable {
     private let node: Connection
+    private let rank: Int?
     private let connections = ForwardedConnections()
 
     /// The pause between two looks at a task that does not run, and between two tries to connect.
@@ -18,8 +19,8 @@ final class PortForwarder: Sendable {
     /// How long connections may take to deliver their rest after the task's end.
     private static let drainTimeMax: Duration = .seconds(30)
 
-    init(through node: Connection) {
-        self.node = node
+    init(through node: Connection, rank: Int? = nil) {
+        (self.node, self.rank) = (node, rank)
     }
 
     // MARK: Listening
@@ -96,7 +97,8 @@ final class PortForwarder: Sendable {
                 let since = firstTry ?? .now
                 firstTry = since
                 do {
-                    try await node.forward(end, on: channel.eventLoop, to: port, of: attempt.task)
+                    try await node.forward(
+                        end, on: channel.eventLoop, to: port, of: attempt.task, rank: rank)
                     return connections.noteJoin(of: channel, to: attempt)
                 } catch let error as ServerError where error.subcode == ErrorBody.notListening {
                     guard let start = attempt.seenStarting, .now - start < Self.startupTimeMax
@@ -121,7 +123,7 @@ final class PortForwarder: Sendable {
         while !task.isTerminal {
             let isRunning = task.state == "running"
             if isRunning {
-                connections.noteAttempt(of: task, isStarting: wasWaiting)
+                connections.noteAttempt(of: task, rank: rank, isStarting: wasWaiting)
             } else {
                 connections.noteWait()
             }

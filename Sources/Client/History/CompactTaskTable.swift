@@ -31,7 +31,8 @@ enum CompactTaskTable {
             WallTime(api: task.submitted).map { DurationText.rough(now - $0) } ?? "-",
             task.runTime(at: now).map(DurationText.precise) ?? "-",
             task.submitter ?? "-", task.node ?? "-", task.name ?? "-",
-            ArrayText.prefix(of: task) + command.prefix(commandLengthMax),
+            ArrayText.prefix(of: task) + RankText.prefix(of: task)
+                + command.prefix(commandLengthMax),
         ]
     }
 

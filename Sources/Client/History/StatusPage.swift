@@ -22,7 +22,8 @@ struct StatusPage {
     var lines: [String] {
         let sections = [
             StatusPage.lines(of: summary + times),
-            StatusPage.lines(of: arrayFields + dependencyFields), resources,
+            StatusPage.lines(of: arrayFields + dependencyFields), RankText.table(of: task),
+            resources,
             StatusPage.lines(of: files), StatusPage.lines(of: checkpointFields), attempts,
             StatusPage.lines(of: [("Run again", runLine)]),
         ]
@@ -38,7 +39,9 @@ struct StatusPage {
         if let wait = task.waiting?.text ?? task.waitsFor { lines.append(wait) }
         lines += StatusPage.lines(
             of: queueFields + arrayFields + dependencyFields + files + checkpointFields)
-        return task.attempts.isEmpty ? lines : lines + [""] + TaskTable.lines(of: task.attempts)
+        if !task.attempts.isEmpty { lines += [""] + TaskTable.lines(of: task.attempts) }
+        let ranks = RankText.table(of: task)
+        return ranks.isEmpty ? lines : lines + [""] + ranks
     }
 
     private var runLine: String? { task.spec.map { RunLine($0, member: task.member).text } }
@@ -62,14 +65,16 @@ struct StatusPage {
             ("Reason", task.reason),
         ] + waitFields + [
             ("Command", task.command.map(RunLine.quoted).joined(separator: " ")),
-            ("Image", task.spec?.image), ("Node", task.node), ("Submitter", task.submitter),
+            ("Image", task.spec?.image), ("Node", task.ranks == nil ? task.node : nil),
+            ("Nodes", task.ranks.map { "\($0.count)" }), ("Submitter", task.submitter),
         ] + queueFields
     }
 
     /// `client why` adds each node's reason, and the task's place in the queue.
     private var waitFields: [Field] {
         guard let wait = task.shownWait else { return [] }
-        let hasDetails = ["turn", "no_room", "kept_room", "no_eligible_node"].contains(wait.kind)
+        let hasDetails = ["turn", "no_room", "kept_room", "no_eligible_node", "ranks"].contains(
+            wait.kind)
         return StatusPage.fields(of: wait)
             + [("Details", hasDetails ? command("why", shortID) : nil)]
     }
@@ -164,7 +169,8 @@ struct StatusPage {
                 }
             ),
         ]
-        var table = Table(header: ["RESOURCE", "ASKED", "USED"])
+        let columns = task.ranks == nil ? ["ASKED", "USED"] : ["ASKED PER RANK", "USED BY RANK 0"]
+        var table = Table(header: ["RESOURCE"] + columns)
         for row in rows where row.asked != nil || row.used != nil {
             table.rows.append([row.name, row.asked ?? "-", row.used ?? "-"])
         }
@@ -199,12 +205,13 @@ struct StatusPage {
         let outputs = task.outputs
         let canCopy =
             task.state == "running" || task.array != nil && task.started != nil
-            || outputs?.files != nil && outputs?.lost != true
+            || task.allOutputs.contains { $0.files != nil && $0.lost != true }
         return [("Files sent", files.inputs.map(StatusPage.size))] + softwareFields + [
             ("Download", files.download?.map(RunLine.quoted).joined(separator: " ")),
             ("Outputs", outputsText),
             ("Copy with", canCopy ? command("cp", "\(shortID):", "results/") : nil),
         ] + (outputs?.notices ?? []).map { ("Notice", $0) }
+            + RankFiles(of: task).losses.map { ("Notice", $0) }
     }
 
     private var softwareFields: [Field] {
@@ -216,6 +223,9 @@ struct StatusPage {
     }
 
     private var outputsText: String? {
+        if task.ranks != nil {
+            return task.isTerminal ? RankFiles(of: task).total.map(StatusPage.size) ?? "none" : nil
+        }
         if let error = task.outputs?.error { return "could not be stored: \(error)" }
         // An array's outputs are those of its chunks.
         guard let tree = task.outputs?.files else {

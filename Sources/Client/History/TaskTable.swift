@@ -15,7 +15,8 @@ enum TaskTable {
             task.id, ListCommand.shownState(of: task),
             task.exitCode.map { "\($0)" } ?? "-", task.node ?? "-", "\(task.attempt)",
             ClockZone.local.text(task.submitted), task.name ?? "-",
-            ArrayText.prefix(of: task) + (isWide ? command : String(command.prefix(48))),
+            ArrayText.prefix(of: task) + RankText.prefix(of: task)
+                + (isWide ? command : String(command.prefix(48))),
         ]
         if isWide {
             let labels = (task.labels ?? []).joined(separator: ",")

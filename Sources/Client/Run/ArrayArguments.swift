@@ -35,7 +35,9 @@ struct ArrayArguments: ParsableArguments {
             "Start no more chunks once this many members have failed (default: "
                 + "\(defaults.failuresMax)).", valueName: "count"))
     var maxFailures: Int?
-    @Flag(help: "Prefix each line of output with the member's entry or index, and a tab.")
+    @Flag(
+        help: "Prefix each line of output with the member's entry or index, or the rank, and a tab."
+    )
     var tag = false
     @Flag(help: "Print the members' output in order of index, not in the order in which they end.")
     var keepOrder = false
@@ -56,10 +58,17 @@ struct ArrayArguments: ParsableArguments {
         }
         try refuse(["-0": null && eachLine == nil], "needs entries; add --each-line FILE")
         guard isGiven else {
+            try refuse(
+                ["--tag": tag && spec.nodes == nil],
+                "needs an array; add --array INDICES or --each-line FILE, or --nodes COUNT for ranks"
+            )
+            try refuse(
+                ["--tag": tag && isDetached],
+                "cannot be combined with --detach; use 'client logs --tag ID'")
             return try refuse(
                 [
                     "--chunk": chunk != nil, "--max-parallel": maxParallel != nil,
-                    "--max-failures": maxFailures != nil, "--tag": tag, "--keep-order": keepOrder,
+                    "--max-failures": maxFailures != nil, "--keep-order": keepOrder,
                 ], "needs an array; add --array INDICES or --each-line FILE")
         }
         try refuse(

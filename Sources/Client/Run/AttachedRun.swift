@@ -12,6 +12,8 @@ struct AttachedRun {
     let interrupts: SignalForwarder
     let terminal: Terminal?
     let typing: InputForwarder?
+    /// Whether each line begins with its rank.
+    var isTagged = false
 
     /// Logs up to this size are on other nodes by the time that the task ends.
     private static let copiedLogSizeBytes: UInt64 = 32 << 10
@@ -22,10 +24,13 @@ struct AttachedRun {
     func run() async throws {
         defer { terminal?.restore() }
         let checkpoints = CheckpointNotices()
+        let isUrgent = typing != nil || task.ranks?.count == 1
+        let lines = LogLines(isTagged: isTagged, urgentRank: isUrgent ? 0 : nil)
         let ending: Attachment.Ending
         do {
             ending = try await Attachment(
-                connection: connection, task: task.id, hasParents: submission.hasParents,
+                connection: connection, task: task.id, lines: lines,
+                hasParents: submission.hasParents,
                 announcedWait: task.waiting, checkpoints: checkpoints
             ).follow()
         } catch {
@@ -34,7 +39,7 @@ struct AttachedRun {
         terminal?.restore()
         interrupts.stop()
         typing?.end()
-        FileNotices.show(ending.task?.outputs)
+        if let ended = ending.task { FileNotices.show(ended) }
         if let ended = ending.task { checkpoints.show(of: ended) }
         var fileCode: Int32?
         if let ended = ending.task { fileCode = await submission.fileReturn.run(for: ended) }
@@ -50,8 +55,10 @@ struct AttachedRun {
 
     /// Waits up to two seconds for the copy of the outputs, since a script may switch the node off next.
     private func waitForSecondCopy(of ended: TaskView) async {
-        guard ended.unconfirmed, let outputs = ended.outputs,
-            outputs.files != nil || outputs.log?.sizeBytes ?? 0 > Self.copiedLogSizeBytes
+        guard ended.unconfirmed,
+            ended.allOutputs.contains(where: {
+                $0.files != nil || $0.log?.sizeBytes ?? 0 > Self.copiedLogSizeBytes
+            })
         else { return }
         _ = try? await connection.ask(
             .GET, "\(APIPaths.task(ended.id))?wait=2", as: TaskView.self, timeout: .seconds(5))

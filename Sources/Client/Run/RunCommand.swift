@@ -26,6 +26,9 @@ struct RunCommand: AsyncParsableCommand {
             Each member's output is printed whole when its chunk has ended. The exit code is 1 if \
             any member failed, and the first Ctrl-C cancels the array.
 
+            With --nodes the command runs on several nodes at once, as the ranks of one task. Their \
+            output comes in whole lines, and the exit code is that of the first rank that failed.
+
             Ctrl-C sends SIGINT to the task. A second Ctrl-C within one second cancels the task, \
             and a third exits the client. SIGTERM and SIGHUP are forwarded too; they cancel a \
             task that has not started yet or that --restart would run again. Losing the \
@@ -42,6 +45,8 @@ struct RunCommand: AsyncParsableCommand {
               client run -d --at 22:00 ./backup.sh
               client run -it --image alpine sh
               client run --here -p 8888 jupyter lab
+              client run --nodes 4 --gpus 2 --here torchrun train.py
+              client run --nodes 3 --cpus 8 --launcher --here mpirun ./solver
               client run --array 1-1000 ./sim.sh
               find . -name '*.wav' | client run --here --each-line - ./encode {}
               client run --upload-from "$id" --download report.pdf ./report.py
@@ -119,7 +124,7 @@ struct RunCommand: AsyncParsableCommand {
             let run = AttachedRun(
                 connection: connection, task: reply.task, submission: submission,
                 interrupts: interrupts, terminal: terminal,
-                typing: try beginTyping(to: id, connection, terminal))
+                typing: try beginTyping(to: id, connection, terminal), isTagged: array.tag)
             guard let ports else { return try await run.run() }
             try await ports.forward(to: reply.task, during: run.run)
         }

@@ -22,6 +22,8 @@ struct PlacementReport {
     let ownTroubles: [NodeTrouble]
     /// How many of this node's containers are stuck in creation.
     let stuckCount: Int
+    /// The node of each rank in the newest attempt; `nil` for one that is missing.
+    var rankHolders: [NodeID?] = []
 
     /// The node that reports.
     private var node: NodeID { membership.id }
@@ -186,8 +188,13 @@ struct PlacementReport {
         if state.isTerminal { return "the task has ended (\(state.rawValue))" }
         if let arrayObstacle { return arrayObstacle }
         if state != .queued, let holder = record.latestAttempt?.node {
+            if let rank = rankHolders.firstIndex(of: member.id) {
+                return "the node has rank \(rank)"
+            }
             if holder == member.id { return absentHolder ?? progress(on: holder) }
-            guard scheduler.voids.isFreed(record) else { return "another node has the task" }
+            guard scheduler.voids.isFreed(record) || record.roster?.stage == .gathering else {
+                return "another node has the task"
+            }
         }
         guard member.state == .alive else { return "the node \(member.state.predicate)" }
         let reasons = obstacles(on: member)

@@ -75,7 +75,10 @@ package struct WaitReport {
     func verdicts(on id: TaskID) -> [NodeVerdict] {
         guard let record = table.record(id) else { return [] }
         let position = QueuePosition(of: record, table, arrays, gate, scheduler.holders, membership)
-        let placement = placement(of: record)
+        var placement = placement(of: record)
+        if let attempt = record.roster?.token, attempt == record.latestAttempt?.token {
+            placement.rankHolders = ranks.context.claims(for: attempt, of: record).map { $0?.node }
+        }
         // Missing files are the cause of their backoff, and each verdict names them.
         let delay = placement.missingFiles == nil ? delay(of: placement.record) : nil
         let limit = lowLimit(for: placement) ?? limitWait(of: placement)
@@ -216,6 +219,9 @@ package struct WaitReport {
             return WaitReason(
                 .lease, "the task runs again when the lease of its last attempt has expired",
                 timeLeft: left)
+        }
+        if record.spec.leadsRanks, attempt.started == nil {
+            return WaitReason(.backoff, "the task gathers its nodes again shortly", timeLeft: left)
         }
         let cause = attempt.started == nil ? "could not start" : "has ended"
         return WaitReason(

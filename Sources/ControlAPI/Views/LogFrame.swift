@@ -26,14 +26,17 @@ package struct LogFrame: Codable, Hashable, Sendable {
     package var memberEnd: MemberEndView?
     /// The number of a chunk, once all its members were sent.
     package var chunkEnd: Int?
+    /// The rank whose output it is, if the task runs on several nodes.
+    package var rank: Int?
 
     /// Makes a frame.
     package init(
         stream: String? = nil, time: String? = nil, data: Data? = nil, cursor: String? = nil,
         end: TaskView? = nil, notice: String? = nil, hasGap: Bool? = nil,
         isNewAttempt: Bool? = nil, isPast: Bool? = nil, member: UInt32? = nil,
-        memberEnd: MemberEndView? = nil, chunkEnd: Int? = nil
+        memberEnd: MemberEndView? = nil, chunkEnd: Int? = nil, rank: Int? = nil
     ) {
+        self.rank = rank
         self.member = member
         self.memberEnd = memberEnd
         self.chunkEnd = chunkEnd

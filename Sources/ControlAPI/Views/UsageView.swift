@@ -32,6 +32,8 @@ package struct StatsView: Codable, Hashable, Sendable {
     package var id: String
     /// The name of the node that runs it.
     package var node: String?
+    /// The rank that was measured, if the task runs on several nodes.
+    package var rank: Int?
     /// What it has used so far.
     package var usage: UsageView
     /// Bytes of memory that it has now.
@@ -46,7 +48,7 @@ package struct StatsView: Codable, Hashable, Sendable {
     package var pids: UInt32
 
     enum CodingKeys: String, CodingKey {
-        case id, node, usage, memory, cpus, pids
+        case id, node, rank, usage, memory, cpus, pids
         case memoryLimit = "memory_limit"
         case unnamedLimits = "unnamed_limits"
     }
@@ -55,6 +57,7 @@ package struct StatsView: Codable, Hashable, Sendable {
     package init(id: String, node: String?, sample: UsageSample, spec: TaskSpec) {
         self.id = id
         self.node = node
+        rank = spec.ranks?.number
         usage = UsageView(sample.usage)
         memory = sample.memoryBytes
         memoryLimit = spec.resources.memoryBytes

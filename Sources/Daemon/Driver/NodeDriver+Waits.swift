@@ -8,8 +8,13 @@ extension NodeDriver {
     func ask(_ question: NodeRequest, audit: AuditEntry?) async throws -> NodeReply {
         let reply = try await request(question)
         audit?.note(question, reply)
-        if case .refused(let refusal) = reply { throw refusal }
-        return reply
+        guard case .refused(let refusal) = reply else { return reply }
+        switch question {
+        case .signal(let id, _), .stats(let id), .openCall(let id, _), .snapshot(let id, _),
+            .readLog(let id, _, _, _):
+            throw try await renaming(id, in: refusal)
+        default: throw refusal
+        }
     }
 
     /// Waits until a task fulfils a condition, or the time is up; returns the task as it is then.

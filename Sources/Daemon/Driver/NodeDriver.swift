@@ -35,6 +35,8 @@ final class NodeDriver: @unchecked Sendable {
     private var lastRequest: UInt64 = 0
     private var ports = FreePorts()
     private let changes: ChangeFeed
+    /// The task whose rank has just changed; the core reports that as its change too, which is no event.
+    private var rankOwner: TaskID?
     private var journal: NodeJournal
     private let backgroundLog = BackgroundLog()
     /// Runs `blobs` while the node lives.
@@ -331,13 +333,14 @@ final class NodeDriver: @unchecked Sendable {
     private func observe(_ observation: Observation) {
         journal.record(observation) { names }
         if case .taskChanged(let id) = observation {
-            if changes.hasListeners { taskChanged(id) } else { changes.skip() }
+            let isEcho = rankOwner.take() == id
+            if changes.hasListeners { taskChanged(id, isEcho: isEcho) } else { changes.skip() }
         } else if case .memberChanged(let id, _) = observation {
             changes.publish { members.first { $0.id == id }.map(EventBuffer.Content.member) }
         }
     }
 
-    private func taskChanged(_ id: TaskID) {
+    private func taskChanged(_ id: TaskID, isEcho: Bool) {
         let announce = { [self] in
             changes.wakeWatchers(of: id)
             changes.publish { node?.ask { $0.task(id) }.map(EventBuffer.Content.task) }
@@ -345,7 +348,10 @@ final class NodeDriver: @unchecked Sendable {
         switch node?.ask({ $0.spec(of: id)?.arrayRole }) {
         case .array: changes.pace(id, isEnd: node?.ask { $0.hasEnded(id) } == true, announce)
         case .chunk, .results: changes.wakeWatchers(of: id)
-        case nil: announce()
+        case nil where isEcho: changes.wakeWatchers(of: id)
+        case nil:
+            rankOwner = node?.ask { $0.spec(of: id)?.owningTask }
+            if rankOwner == nil { announce() }
         }
     }
 

@@ -35,7 +35,11 @@ struct ForwardController: Sendable {
             return try .json(body, status: .upgradeRequired)
         }
         let task = try await finder.container(of: context, for: .forward)
-        let target = try await driver.read { $0.forwardTarget(of: task) }.get()
+        let target: ForwardTarget
+        switch try await driver.read({ $0.forwardTarget(of: task) }) {
+        case .success(let found): target = found
+        case .failure(let refusal): throw try await driver.renaming(task, in: refusal)
+        }
         let client = context.connection
         do {
             let leg = try await driver.forwards.open(port, of: target, on: client.eventLoop)
@@ -45,7 +49,7 @@ struct ForwardController: Sendable {
                 error.isBusy ? .overloaded : .unavailable,
                 "could not forward to node \(target.peer?.name ?? ""): \(error)")
         } catch let reply as ForwardReply {
-            return try Self.refusal(reply, port, of: task, context.audit)
+            return try await Self.refusal(reply, port, of: driver.name(of: task), context.audit)
         }
     }
 
@@ -77,18 +81,18 @@ struct ForwardController: Sendable {
     }
 
     private static func refusal(
-        _ reply: ForwardReply, _ port: UInt16, of task: TaskID, _ audit: AuditEntry
+        _ reply: ForwardReply, _ port: UInt16, of task: String, _ audit: AuditEntry
     ) throws -> Response {
         switch reply {
         case .notListening:
             audit.note([("connected", "false")])
             let body = ErrorBody(
                 code: "conflict", subcode: ErrorBody.notListening,
-                message: "no program in task \(task) listens on port \(port); it must listen on "
+                message: "no program in \(task) listens on port \(port); it must listen on "
                     + "127.0.0.1, ::1 or all addresses")
             return try .json(body, status: .conflict)
         case .notRunning:
-            throw Refusal(.unavailable, "task \(task) is no longer running on its node")
+            throw Refusal(.unavailable, "\(task) is no longer running on its node")
         case .tooMany:
             throw Refusal(
                 .overloaded,
@@ -96,7 +100,7 @@ struct ForwardController: Sendable {
                     + "for a task and \(ForwardService.countMax) for a node; close some")
         case .failed, .connected:
             throw Refusal(
-                .unavailable, "port \(port) of task \(task) did not accept a connection in time")
+                .unavailable, "port \(port) of \(task) did not accept a connection in time")
         }
     }
 }

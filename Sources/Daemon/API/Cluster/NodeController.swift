@@ -102,6 +102,9 @@ struct NodeController: Sendable {
             try await Task.sleep(for: Self.gossipLookInterval)
         }
         var view = DrainStatusView(report, of: target.name)
+        view.unmovable = try await driver.read { [report] node in
+            report.unmovable.map { "\(node.spec(of: $0)?.owningTask ?? $0)" }
+        }
         if report.drain?.isComplete == true {
             view.warnings = Self.warnings(ofStopping: target, report, among: try await nodes())
         }
@@ -148,7 +151,6 @@ extension DrainStatusView {
         (reason, since, deadline) = (drain?.reason, drain?.since, drain?.deadline)
         secondsLeft = report.timeLeft.map { ($0.seconds * 1_000).rounded(.up) / 1_000 }
         running = report.runningCount
-        unmovable = report.unmovable.map { "\($0)" }
         waitingFor = report.step.map {
             switch $0 {
             case .tasks: "tasks"

@@ -13,7 +13,11 @@ struct LogController: Sendable {
     }
 
     func logs(_ context: APIContext) async throws -> Response {
-        switch try await finder.subject(of: context) {
+        let subject = try await finder.subject(of: context)
+        if let ranks = try await RankChoice(context, of: subject, driver) {
+            return try await RankLog(ranks, context.request, driver).response
+        }
+        switch subject {
         case .task(let id):
             return try await answer(context.request, of: LogSource(driver: driver, task: id))
         case .array(let id):
@@ -77,7 +81,7 @@ struct LogController: Sendable {
             let begin = last.cursor
             do {
                 last = try await look(
-                    begin.attempt, .at(begin.place), page.wait(atMost: APIPaths.silenceMax))
+                    begin.attempt, .at(begin.place), query.wait(atMost: APIPaths.silenceMax))
                 guard !query.follows, !last.chunk.entries.isEmpty else { continue }
                 if let end, begin.isAtLeast(end) { return }
                 guard end?.attempt == nil else { continue }

@@ -33,7 +33,7 @@ struct LogQuery {
     /// those that follow it.
     var number: Int?
 
-    /// Reads the parameters of a request; the log of an array has cursors of its own.
+    /// Reads the parameters of a request; arrays and ranks have cursors of their own.
     init(_ parameters: Parameters, readsCursor: Bool = true) throws {
         follows = try parameters.flag("follow")
         hasTimes = try parameters.flag("timestamps")
@@ -61,6 +61,17 @@ struct LogQuery {
             }
             start = .lastLines(count, of: filter.stream)
         }
+    }
+
+    /// Whether the time has passed up to which output is wanted.
+    var isPast: Bool { filter.until.map { $0 < NodeDriver.wallTime } ?? false }
+
+    /// How long the next look may wait for output.
+    func wait(atMost limit: Duration) -> Duration {
+        guard follows else { return .zero }
+        guard let until = filter.until else { return limit }
+        let left = until.milliseconds - NodeDriver.wallTime.milliseconds
+        return max(.zero, min(limit, .milliseconds(left)))
     }
 
     private static func time(_ text: some StringProtocol) throws -> WallTime {

@@ -36,21 +36,12 @@ struct LogPage {
         if !query.follows, case .lastLines(let count, _) = query.start { linesLeft = Int(count) }
     }
 
-    /// How long the next look may wait for output.
-    mutating func wait(atMost limit: Duration) -> Duration {
-        guard query.follows else { return .zero }
-        guard let until = query.filter.until else { return limit }
-        let left = until.milliseconds - NodeDriver.wallTime.milliseconds
-        return max(.zero, min(limit, .milliseconds(left)))
-    }
-
     /// What is sent of one look.
     mutating func buffer(of look: LogLook) throws -> ByteBuffer {
         let (look, wasCut) = withoutLaterLines(look)
         let (entries, isNewer) = query.filter.apply(to: look.chunk.entries)
-        let isOver = query.filter.until.map { $0 < NodeDriver.wallTime } ?? false
         isPast =
-            isNewer || wasCut || isOver && look.chunk.entries.isEmpty
+            isNewer || wasCut || query.isPast && look.chunk.entries.isEmpty
             || query.number != nil && look.chunk.isEnd
         var buffer = ByteBuffer()
         guard isFramed else {

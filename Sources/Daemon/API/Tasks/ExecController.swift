@@ -174,6 +174,11 @@ struct ExecController: Sendable {
     }
 
     func signal(_ context: APIContext) async throws -> Response {
+        if let ranks = try await RankChoice(context, of: finder.subject(of: context), driver) {
+            let body: SignalRequest = try await context.decode()
+            try await ranks.signal(body.signal, audit: context.audit)
+            return .accepted
+        }
         let task = try await finder.container(of: context, for: .signal)
         let body: SignalRequest = try await context.decode()
         try await driver.ask(.signal(task, body.signal), audit: context.audit)
@@ -182,7 +187,9 @@ struct ExecController: Sendable {
 
     /// The owner of the task that a session is in.
     func owned(_ session: String) async throws -> Owned {
-        let task = try await finder.owned("\(try call(session).container.task)")
+        let id = try call(session).container.task
+        let spec = try await driver.read { $0.spec(of: id) }
+        let task = try await finder.owned("\(spec?.owningTask ?? spec?.owningArray ?? id)")
         return Owned(id: session, description: task.description, owner: task.owner)
     }
 

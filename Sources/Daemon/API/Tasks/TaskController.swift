@@ -68,6 +68,15 @@ struct TaskController: Sendable {
         if task.state.isTerminal, let files = task.outputs.files {
             view.outputs?.lost = await trees.isLost(files.digest)
         }
+        if task.state.isTerminal, !task.ranks.isEmpty {
+            await withTaskGroup(of: (Int, Bool?).self) { group in
+                for rank in task.ranks {
+                    guard let files = rank.outputs.files else { continue }
+                    group.addTask { (rank.number, await trees.isLost(files.digest)) }
+                }
+                for await (number, isLost) in group { view.ranks?[number].outputs?.lost = isLost }
+            }
+        }
         guard task.array != nil else { return view }
         if task.spec.checkpoint != nil,
             let (index, failure) = try await driver.read({ $0.checkpointWarning(ofArray: task.id) })
@@ -88,12 +97,17 @@ struct TaskController: Sendable {
     /// The confirmation follows the copy of the outputs, after which the task's node may be switched off.
     private func end(of id: TaskID, waitAtMost wait: Duration) async throws -> TaskStatus? {
         let due = NodeDriver.now + wait
-        let task = try await driver.task(id, waitAtMost: wait) { $0.state.isTerminal }
-        guard let task, task.isUnconfirmed, task.array != nil || !task.outputs.trees.isEmpty else {
+        var task = try await driver.task(id, waitAtMost: wait) { $0.state.isTerminal }
+        if task?.state.isTerminal == true, task?.ranks.isEmpty == false {
+            task = try await driver.results(of: id)
+        }
+        guard let task, task.isUnconfirmed else { return task }
+        let outputs = [task.outputs] + task.ranks.map(\.outputs)
+        guard task.array != nil || outputs.contains(where: { !$0.trees.isEmpty }) else {
             return task
         }
         let left = due - NodeDriver.now
-        let hasOnlyLog = task.array == nil && task.outputs.files == nil
+        let hasOnlyLog = task.array == nil && outputs.allSatisfy { $0.files == nil }
         let limit = hasOnlyLog ? min(left, Self.logCopyWaitMax) : left
         return try await driver.task(id, waitAtMost: limit) { !$0.isUnconfirmed } ?? task
     }
@@ -108,7 +122,8 @@ struct TaskController: Sendable {
         }
         return try .json(
             StatsView(
-                id: member?.description ?? "\(id)", node: task.nodeName, sample: sample,
+                id: member?.description ?? "\(task.spec.owningTask ?? id)", node: task.nodeName,
+                sample: sample,
                 spec: task.spec))
     }
 

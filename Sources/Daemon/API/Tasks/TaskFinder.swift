@@ -72,10 +72,14 @@ struct TaskFinder: Sendable {
         return id
     }
 
-    /// The task whose container a request goes to: for a member, its chunk.
+    /// The task whose container a request goes to: for a member its chunk, for a rank its record.
     func container(of context: APIContext, for use: TaskSubject.ContainerUse) async throws -> TaskID
     {
-        switch try await subject(of: context) {
+        let subject = try await subject(of: context)
+        if let ranks = try await RankChoice(context, of: subject, driver) {
+            return try await ranks.container(for: use)
+        }
+        switch subject {
         case .task(let id): return id
         case .array(let id) where use == .attach:
             throw Refusal(

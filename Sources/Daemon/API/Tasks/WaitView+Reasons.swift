@@ -17,7 +17,9 @@ extension WaitView {
             caller?.maySeeDetails(of: node.spec(of: task)?.submitter) == true,
             let cause = node.startFailure(of: task)
         {
-            wait.reason += " (last attempt: \(cause))"
+            // Gathering nodes is no attempt.
+            let noun = node.spec(of: task)?.ranks == nil ? "attempt" : "try"
+            wait.reason += " (last \(noun): \(cause))"
         }
         self.init(wait)
     }

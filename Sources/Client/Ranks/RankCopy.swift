@@ -1,0 +1,103 @@
+import ArgumentParser
+import ControlAPI
+import FileTrees
+import Model
+import NIOCore
+import NIOHTTP1
+
+/// `client cp` from a task with ranks: what those that have ended have stored, and snapshots of the rest.
+struct RankCopy {
+    private let api: BlobAPI
+    private let task: TaskView
+    /// What to take of each rank; empty for all.
+    private let path: String
+    private var files: RankFiles
+
+    /// Finds the files of all ranks, or of `only` one.
+    ///
+    /// The result is `nil` where `TaskTree` applies: no rank has run, or the checkpoint is wanted.
+    init?(of task: TaskView, only: Int?, path: String, _ api: BlobAPI) async throws {
+        guard let ranks = task.ranks, task.spec?.files != nil,
+            task.state == "running" || task.isTerminal
+        else { return nil }
+        let checkpoint = only ?? 0 == 0 ? task.checkpoint : nil
+        if let checkpoint, try TreePath(checkpoint.folder).contains(TreePath(path)) { return nil }
+        (self.api, self.task, self.path) = (api, task, path)
+        files = RankFiles(of: task, only: only)
+        for rank in ranks where only ?? rank.rank == rank.rank {
+            if !task.isTerminal && rank.mayRun || rank.outputs?.error != nil {
+                try await snapshot(rank: rank.rank)
+            }
+        }
+        if files.trees[0] == nil, let checkpoint {
+            files.trees[0] = checkpoint.files
+            let time = CheckpointText.time(of: checkpoint, now: .now)
+            Output.error("client: copying rank 0's files from the checkpoint of \(time)")
+        }
+    }
+
+    private var request: FileSelection.Request { path.isEmpty ? .all(patterns: []) : .path(path) }
+
+    /// Merges the files into a folder.
+    func copy(into destination: String, force: Bool) async throws {
+        let download = ArrayDownload(request, of: task.id, into: destination, api, force: force)
+        download.hasEnded = task.isTerminal
+        download.interruption.begin()
+        try await files.merge(with: download)
+        guard !files.reportLosses(), download.failureCount == 0 else { throw ExitCode(1) }
+        guard download.chunkCount > 0 else { throw TaskTree.absence(of: path, in: task) }
+    }
+
+    /// The tree of the only rank that has files at the path.
+    func onlyTree() async throws -> BlobDigest {
+        guard !files.reportLosses() else {
+            throw ClientFailure("cp: to read the file of another rank, name that with --rank")
+        }
+        var found: BlobDigest?
+        for tree in files.trees.values {
+            let download = TreeDownload(api: api, tree: try tree.tree().digest, task: task)
+            let count = try await download.read { [request] manifest, source in
+                try FileSelection(request, in: manifest, from: source).fileCount
+            }
+            guard count > 0 else { continue }
+            guard found == nil else {
+                throw ClientFailure(
+                    "cp: '-' takes one file, but several ranks have one; name one with --rank, or "
+                        + "copy them to a folder")
+            }
+            found = download.tree
+        }
+        guard let found else { throw TaskTree.absence(of: path, in: task) }
+        return found
+    }
+
+    /// Reads a rank's `/work`; if the rank ends meanwhile, takes what it has stored.
+    private mutating func snapshot(rank: Int) async throws {
+        let begin = ContinuousClock.now
+        while true {
+            do {
+                files.trees[rank] = try await TaskTree.snapshot(
+                    of: task.id, rank: rank, path: path, api.connection)
+                return files.causes[rank] = nil
+            } catch let error as ServerError {
+                guard files.causes[rank] == nil else { return }
+                let now = try await api.connection.ask(
+                    .GET, "\(APIPaths.task(task.id))?wait=1", as: TaskView.self)
+                if now.token == task.token,
+                    now.ranks?.first(where: { $0.rank == rank })?.mayRun == false
+                {
+                    let stored = RankFiles(of: now, only: rank)
+                    files.trees[rank] = stored.trees[rank]
+                    return files.causes[rank] = stored.causes[rank]
+                }
+                guard ["unavailable", "conflict", "overloaded"].contains(error.code),
+                    ContinuousClock.now - begin < TaskTree.endingMax
+                else { return files.causes[rank] = error.message }
+            }
+        }
+    }
+}
+
+extension RankView {
+    fileprivate var mayRun: Bool { ["waiting", "claimed", "ready", "running"].contains(state) }
+}

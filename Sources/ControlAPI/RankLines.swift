@@ -1,0 +1,66 @@
+/// Merges one stream of several ranks, so that no line has output of two.
+///
+/// It adds a line's end only where another rank follows an unfinished line. So the output of a single
+/// rank passes unchanged, also if it is binary.
+package struct RankLines: Sendable {
+    /// The start of each rank's unfinished line, and what goes before it.
+    private var held: [Int: (prefix: String, bytes: [UInt8])] = [:]
+    /// The rank whose line was passed on in part.
+    private var openRank: Int?
+
+    /// How much of an unfinished line is held back, in bytes.
+    package static let heldSizeBytesMax = 64 << 10
+
+    /// Begins with no output.
+    package init() {}
+
+    /// Takes in a rank's output, and returns what can be shown now, with `prefix` before each line.
+    ///
+    /// An unfinished line waits, unless `isUrgent` or it redraws itself, as a progress bar does.
+    package mutating func take(
+        _ bytes: [UInt8], of rank: Int, prefix: String = "", isUrgent: Bool = false
+    ) -> [UInt8] {
+        var shown: [UInt8] = []
+        var rest = bytes[...]
+        while !rest.isEmpty {
+            let end = rest.firstIndex(of: UInt8(ascii: "\n"))
+            let piece = rest[..<(end.map { $0 + 1 } ?? rest.endIndex)]
+            rest = rest[piece.endIndex...]
+            var line = held.removeValue(forKey: rank) ?? (prefix, [])
+            line.bytes += piece
+            if end != nil || isUrgent || line.bytes.count > Self.heldSizeBytesMax
+                || line.bytes.suffix(piece.count + 1).dropLast().contains(UInt8(ascii: "\r"))
+            {
+                pass(line, of: rank, to: &shown)
+            } else {
+                held[rank] = line
+            }
+        }
+        return shown
+    }
+
+    /// Returns the unfinished lines when an attempt is over; `endsLine` if another one follows.
+    package mutating func finish(endsLine: Bool = false) -> [UInt8] {
+        var shown: [UInt8] = []
+        if let rank = openRank, let line = held.removeValue(forKey: rank) {
+            pass(line, of: rank, to: &shown)
+        }
+        for (rank, line) in held.sorted(by: { $0.key < $1.key }) {
+            pass(line, of: rank, to: &shown)
+        }
+        if endsLine, openRank != nil { shown.append(UInt8(ascii: "\n")) }
+        self = RankLines()
+        return shown
+    }
+
+    private mutating func pass(
+        _ line: (prefix: String, bytes: [UInt8]), of rank: Int, to shown: inout [UInt8]
+    ) {
+        if openRank != rank {
+            if openRank != nil { shown.append(UInt8(ascii: "\n")) }
+            shown += line.prefix.utf8
+        }
+        shown += line.bytes
+        openRank = line.bytes.last == UInt8(ascii: "\n") ? nil : rank
+    }
+}

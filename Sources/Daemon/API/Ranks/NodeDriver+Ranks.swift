@@ -1,0 +1,45 @@
+import Cluster
+import Model
+
+extension NodeDriver {
+    /// How long the results of a task's ranks may come after its end; later ones show as missing.
+    private static let resultWaitMax: Duration = .seconds(10)
+
+    /// A task that has ended, once this node also has the last rows of its ranks.
+    func results(of id: TaskID) async throws -> TaskStatus? {
+        try await watch(atMost: Self.resultWaitMax) { node -> (TaskStatus?, [TaskID]) in
+            guard let task = node.task(id) else { return (nil, []) }
+            let isWhole =
+                task.exit == nil || task.ranks.allSatisfy(\.hasResult)
+                || node.hasEnded(id) && task.ranks[0].hasResult
+            return (task, isWhole ? [] : [id])
+        }
+    }
+
+    /// What users call a record, who do not know the IDs of ranks.
+    func name(of id: TaskID) async throws -> String {
+        let part = try await read { $0.spec(of: id)?.ranks?.part }
+        return part.map { "rank \($0.number) of task \($0.task)" } ?? "task \(id)"
+    }
+
+    /// A refusal about a record, with that name in place of a rank's ID.
+    func renaming(_ id: TaskID, in refusal: Refusal) async throws -> Refusal {
+        let name = try await name(of: id)
+        guard name != "task \(id)" else { return refusal }
+        return Refusal(
+            refusal.code,
+            refusal.message.replacing("task \(id)", with: name).replacing("\(id)", with: name))
+    }
+}
+
+extension TaskStatus {
+    /// Whether the attempt with this token has ended, or was overtaken.
+    func isOver(_ attempt: FencingToken) -> Bool {
+        state.isTerminal || token.map { $0 > attempt || $0 == attempt && state == .queued } == true
+    }
+}
+
+extension RankStatus {
+    /// Whether its node has reported its end and its outputs.
+    fileprivate var hasResult: Bool { attempt?.ended != nil && state != .running }
+}
