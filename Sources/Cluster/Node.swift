@@ -357,7 +357,7 @@ package struct Node: Sendable {
         scheduler.limit(to: limitLedger.allowances)
         guard
             var round = scheduler.beginRound(
-                mayAsk: mayAsk, mayClaim: lifecycle.takesWork, supervisor, arrays, ranks.gatherings,
+                mayAsk: mayAsk, mayClaim: lifecycle.takesWork, supervisor, arrays, gatherings,
                 table,
                 membership, clock.wall, at: now)
         else { return }

@@ -12,7 +12,7 @@ import Testing
     @Test(arguments: [10, 100, 1_000])
     func `all nodes together ask for a task less than once a second`(nodeCount: Int) {
         let perSecond = (0..<nodeCount).reduce(0.0) {
-            $0 + Duration.seconds(1) / Scheduler.absenceDelay(atPlace: $1)
+            $0 + Duration.seconds(1) / ClaimDelays.absenceDelay(atPlace: $1)
         }
         #expect(perSecond < 1)
     }
@@ -46,8 +46,8 @@ import Testing
         let held = try #require(record.latestAttempt)
         func rest() -> Duration {
             let node = pair.nodes[0]
-            return node.scheduler.absenceDelay(
-                of: record, heldBy: holder, held.token, node.membership)
+            return node.scheduler.delays(node.membership, at: .zero).absenceDelay(
+                of: record, heldBy: holder, held.token, node.scheduler.stealer)
         }
         #expect(rest() > .zero)
         pair.tell(0, .request(RequestID(51), .forget(holder)))

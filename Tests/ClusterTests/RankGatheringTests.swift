@@ -35,6 +35,20 @@ import Testing
         _ = try cluster.ranks(3, of: 1)
     }
 
+    @Test func `a task does not wait for room that a service holds`() throws {
+        let cluster = try FileCluster.forRanks(2)
+        var service = FileCluster.plain(on: 1)
+        service.restart = .always
+        let running = try cluster.launch(service, as: FileCluster.task(2))
+        cluster.submit(1, FileCluster.ranked(2))
+        cluster.pass(5)
+        #expect(try cluster.status(task, at: 0).attempts.isEmpty)
+        #expect(try cluster.wait(of: task, at: 0)?.reason.contains("--restart always") == true)
+        _ = cluster.reply(1, .cancel(FileCluster.task(2)))
+        cluster.end(running)
+        _ = try cluster.ranks(2, of: 1)
+    }
+
     @Test func `room is kept for a rank at once, also against a higher priority`() throws {
         let cluster = try FileCluster.forRanks(2)
         let blocker = try cluster.block(1, with: 2, cpuMillis: 500)
@@ -89,7 +103,7 @@ import Testing
         let cluster = try FileCluster.forRanks(2)
         _ = try cluster.block(1, with: 2)
         cluster.submit(1, FileCluster.ranked(2))
-        cluster.pass(190)
+        cluster.pass(210)
         let status = try cluster.status(task, at: 0)
         let times = status.attempts.compactMap { row in
             row.claimed.flatMap { start in row.ended.map { Int(($0 - start).seconds) } }

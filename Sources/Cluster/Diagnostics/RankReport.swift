@@ -37,9 +37,17 @@ struct RankReport {
     /// Why a queued task does not begin to gather, although enough nodes could run it.
     func rivalry(of task: TaskRecord) -> WaitReason? {
         let membership = context.membership
-        guard task.spec.leadsRanks, !gatherings.hasNodes(for: task, membership),
+        guard task.spec.leadsRanks, !gatherings.hasNodes(for: task, membership) else { return nil }
+        guard
             let rival = membership.members.compactMap({ gatherings.rival(of: task, on: $0) }).first
-        else { return nil }
+        else {
+            let count = membership.members.count { gatherings.isOpen($0, to: task) }
+            return WaitReason(
+                .noRoom,
+                "the task needs \(task.spec.rankCount) nodes, and tasks with --restart always "
+                    + "leave room on only \(count)",
+                remedy: "cancel one of those, add nodes, or ask for less")
+        }
         return WaitReason(.ranks, "task \(rival) comes first, and is gathering its nodes")
     }
 

@@ -108,6 +108,13 @@ struct Allocation: Sendable {
         return actions
     }
 
+    /// Passes a signal on, or queues it until the program has started.
+    mutating func send(_ signal: Int32) -> [Action] {
+        if phase == .running { return [.container(id, .signal(signal))] }
+        if phase != .ended, signals.count < Allocation.signalsMax { signals.append(signal) }
+        return []
+    }
+
     /// Starts the periodic checkpoints, if the task has any.
     var checkpointing: [Action] { spec.takesCheckpoints ? [.checkpoints(.begin(id, spec))] : [] }
 

@@ -41,7 +41,7 @@ struct ContainerSupervisor: Sendable {
         case .resume(let id, let hearing): prepare(id) { $0.resume(&$1, hearing, context, table) }
         case .end(let id, let cause): end(id, because: cause, context, table)
         case .forfeit(let id): endings.forfeit(id, table) ?? forfeit(id, context, table)
-        case .signal(let id, let signal): send(signal, to: id)
+        case .signal(let id, let signal): allocations[id]?.send(signal) ?? []
         case .startIfReady(let task): startIfReady(task, context, table)
         case .preempt(let preemption): preempt(preemption, context, table)
         case .createIfRoom(let id): createIfRoom(id, context)
@@ -277,15 +277,6 @@ struct ContainerSupervisor: Sendable {
         let actions = allocation.run(context)
         allocations[allocation.id] = allocation
         return actions + stopIfDecided(allocation, context, table)
-    }
-
-    private mutating func send(_ signal: Int32, to id: ContainerID) -> [Action] {
-        guard let allocation = live(id) else { return [] }
-        if allocation.phase == .running { return [.container(id, .signal(signal))] }
-        if allocation.signals.count < Allocation.signalsMax {
-            allocations[id]?.signals.append(signal)
-        }
-        return []
     }
 
     // MARK: Preemption

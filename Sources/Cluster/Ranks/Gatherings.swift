@@ -33,6 +33,8 @@ struct Gatherings: Sendable {
     /// The tasks of which this node has a live rank.
     private var own: Set<TaskID> = []
     private var mutation: NodeMutation?
+    /// What services hold on each node, which no rank can wait for.
+    var services: [NodeID: HolderIndex.Usage] = [:]
 
     init() {}
 
@@ -44,11 +46,12 @@ struct Gatherings: Sendable {
             .sorted { $0.task.gathers(before: $1.task) }
         self.own = own
         self.mutation = mutation
+        services = context.services
     }
 
     /// The gathering that wants a member.
     func first(wanting member: MemberInfo) -> Gathering? {
-        all.first { !$0.nodes.contains(member.id) && member.mayStart($0.task.spec) }
+        all.first { !$0.nodes.contains(member.id) && mayFit($0.task.spec, on: member) }
     }
 
     /// The earlier task for which a member must stay free of this one.
@@ -61,7 +64,7 @@ struct Gatherings: Sendable {
 
     /// Whether a member could take a rank of a task once it has room.
     func isOpen(_ member: MemberInfo, to task: TaskRecord) -> Bool {
-        member.mayStart(task.spec) && rival(of: task, on: member) == nil
+        mayFit(task.spec, on: member) && rival(of: task, on: member) == nil
     }
 
     /// Whether enough members are open to a task for all its ranks.
@@ -82,6 +85,12 @@ struct Gatherings: Sendable {
             return false
         }
         return rival(of: task, on: member) == nil && hasNodes(for: task, membership)
+    }
+
+    private func mayFit(_ spec: TaskSpec, on member: MemberInfo) -> Bool {
+        let lasting = services[member.id]?.resources ?? .zero
+        return member.mayStart(spec)
+            && (lasting + spec.resources).fits(within: member.metadata.capacity)
     }
 }
 

@@ -6,6 +6,7 @@ struct RankContext {
     let table: TaskTable
     let membership: Membership
     let voids: VoidClaims
+    let services: [NodeID: HolderIndex.Usage]
 
     /// Whether a claim is known to have ended, or to be void; a node that knows too little says no.
     func isOver(_ token: FencingToken, of record: TaskRecord) -> Bool {

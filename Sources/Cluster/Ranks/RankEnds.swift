@@ -51,7 +51,7 @@ struct RankEnds {
         if let reason = loss ?? open.map({ "\($0) had not ended when rank 0 lost its claim" }) {
             return .lost(reason: reason)
         }
-        guard zero.endCause != .timedOut else { return .own }
+        guard zero.endCause != .timedOut, zero.endCause != .displaced else { return .own }
         let hasFailed = zero.claim.rank?.exit?.isSuccess == false && zero.endCause != .ranksEnded
         if let failure = failure(before: hasFailed ? zero.ended : nil) { return failure }
         // Ranks were stopped for a loss, and the lost node has reported a success since.

@@ -90,7 +90,10 @@ struct RankLeader: Sendable {
                 ? "found no free port on its node"
                 : "got only \(members.count) of \(task.spec.rankCount) nodes in \(time) s, and let "
                     + "them go; the next try waits longer"
-            return [zero.announce(roster, as: .stopping), zero.abandon(reason)]
+            return [
+                zero.announce(roster, as: .stopping),
+                zero.abandon(reason, backoff: .seconds(time) / 10),
+            ]
         }
         let rival = members.lazy.compactMap { gatherings.rival(of: task, on: $0) }.first
         let isStuck = rival != nil || !gatherings.hasNodes(for: task, context.membership)
@@ -179,7 +182,7 @@ struct RankLeader: Sendable {
 extension Allocation {
     fileprivate func order(_ order: RankDuty.Order) -> Action { .supervisor(.rank(id, order)) }
 
-    fileprivate func abandon(_ reason: String, backoff: Duration = RestartBackoff.delayMin)
+    fileprivate func abandon(_ reason: String, backoff: Duration)
         -> Action
     {
         order(.conclude(.abandoned(reason: reason, backoff: backoff)))

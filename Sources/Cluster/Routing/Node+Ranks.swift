@@ -8,10 +8,19 @@ extension Node {
         table.record(task).map { rankReport.statuses(of: $0, attempt: attempt) } ?? []
     }
 
-    var rankReport: RankReport { RankReport(context: rankContext, gatherings: ranks.gatherings) }
+    var rankReport: RankReport { RankReport(context: rankContext, gatherings: gatherings) }
+
+    /// Services come and go without a step of the ranks.
+    var gatherings: Gatherings {
+        var current = ranks.gatherings
+        current.services = scheduler.holders.services
+        return current
+    }
 
     private var rankContext: RankContext {
-        RankContext(table: table, membership: membership, voids: scheduler.voids)
+        RankContext(
+            table: table, membership: membership, voids: scheduler.voids,
+            services: scheduler.holders.services)
     }
 
     /// Moves this node's ranks on, and then offers the scheduler the next one.

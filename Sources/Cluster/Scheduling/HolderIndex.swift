@@ -36,8 +36,11 @@ struct HolderIndex: Sendable {
         }
     }
 
-    private var holders: [TaskID: (node: NodeID, resources: Resources, key: QueueKey)] = [:]
+    private var holders:
+        [TaskID: (node: NodeID, resources: Resources, key: QueueKey, isService: Bool)] = [:]
     private var usages: [NodeID: Usage] = [:]
+    /// The part of that which services hold.
+    private(set) var services: [NodeID: Usage] = [:]
     private var tasksByNode: [NodeID: Set<TaskID>] = [:]
     private(set) var shares = ClusterShares()
     /// This node's tasks whose room is free; their rows say so only once their logs are stored.
@@ -62,19 +65,22 @@ struct HolderIndex: Sendable {
     /// Takes note of who holds a task now, `nil` for nobody; returns whether that is news.
     @discardableResult
     mutating func update(
-        _ task: TaskID, holder: NodeID?, resources: Resources, key: QueueKey, at now: Instant
+        _ task: TaskID, holder: NodeID?, resources: Resources, key: QueueKey,
+        isService: Bool = false, at now: Instant
     ) -> Bool {
         let known = holders[task]
         guard known?.node != holder else { return false }
         if let known {
             usages[known.node]?.subtract(known.resources)
+            if known.isService { services[known.node]?.subtract(known.resources) }
             tasksByNode[known.node]?.remove(task)
             shares.released(known.resources, by: known.key)
         }
         holders[task] = nil
         exited.remove(task)
         guard let holder else { return true }
-        holders[task] = (holder, resources, key)
+        holders[task] = (holder, resources, key, isService)
+        if isService { services[holder, default: Usage()].add(resources) }
         shares.claimed(resources, by: key, at: now)
         usages[holder, default: Usage()].add(resources)
         tasksByNode[holder, default: []].insert(task)

@@ -41,17 +41,6 @@ struct Scheduler: Sendable {
         }
     }
 
-    /// How long a holder has to close or release an ended attempt, or the node that took a cancel
-    /// has to close the task, before others step in.
-    private static let closeWait: Duration = .seconds(2)
-    /// How long all but a task's first candidates wait for the lock to announce that a dead node's
-    /// session has expired, before they ask themselves.
-    private static let expiryWait: Duration = .seconds(30)
-    /// How long a node waits for a canceled task to close before it asks again.
-    private static let cancelRetryInterval: Duration = .seconds(5)
-    private static let absenceDelayMin: Duration = .seconds(10)
-    private static let absenceDelayMax: Duration = .seconds(3_600)
-
     private let node: NodeID
     private let mutation: NodeMutation?
     /// Which tasks this node can run at all.
@@ -147,7 +136,8 @@ struct Scheduler: Sendable {
         let holder = state == .claimed || state == .running ? record?.latestAttempt?.node : nil
         let isNew = holders.update(
             task, holder: holder, resources: record?.spec.resources ?? .zero,
-            key: record.map { QueueKey($0.spec) } ?? QueueKey(), at: now)
+            key: record.map { QueueKey($0.spec) } ?? QueueKey(),
+            isService: holder != nil && record?.spec.isService == true, at: now)
         if let record { preemptor.recent.observe(record) }
         // A new holder ends every delay.
         if isNew || record == nil { withdraw(task) }
@@ -177,7 +167,7 @@ struct Scheduler: Sendable {
         }
         guard !stealer.knows(record.id) else { return false }
         stealer.offer(record.id, resources: resources, key: key, at: now, generator: random.split())
-        delay(record, onlyCloses: onlyCloses, membership, at: now)
+        delays(membership, at: now).delay(record, onlyCloses: onlyCloses, &stealer)
         return !onlyCloses
     }
 
@@ -292,10 +282,10 @@ struct Scheduler: Sendable {
         {
             guard let record = arrays.candidate(choice.task, table) else { continue }
             if record.isCancelRequested, !record.state.isTerminal {
-                return closeCanceled(record, membership, at: now)
+                return delays(membership, at: now).closeCanceled(record, &stealer)
             }
             guard round.mayClaim else {
-                stealer.postpone(record.id, until: now + Scheduler.cancelRetryInterval)
+                stealer.postpone(record.id, until: now + ClaimDelays.cancelRetryInterval)
                 continue
             }
             guard RankTurn.admits(record.id, &stealer, round.gatherings, table, membership, at: now)
@@ -393,23 +383,7 @@ struct Scheduler: Sendable {
         of task: TaskID, after denial: LockDenial, _ record: TaskRecord?, _ membership: Membership,
         at now: Instant
     ) {
-        switch denial {
-        case .heldBy(let holder, let token, let retryAfter):
-            // The table shows the task as queued. Either it was just claimed, and a row will say
-            // so, or its release is on the way to the lock. That changes no row, so nothing would
-            // offer the task again. A task that waits for its node may do so for days, though, as
-            // for the original of a copied node.
-            if let record, record.state == .queued, record.spec.onPartition != .wait {
-                let delay = min(retryAfter, closeDelay(of: task))
-                return stealer.denied(task, retryAfter: delay, at: now)
-            }
-            let delay = record.map { absenceDelay(of: $0, heldBy: holder, token, membership) }
-            stealer.denied(task, retryAfter: max(retryAfter, delay ?? .zero), at: now)
-            stealer.markHeld(task)
-        case .notBefore(let retryAfter): stealer.denied(task, retryAfter: retryAfter, at: now)
-        case .noSession: stealer.denied(task, retryAfter: .zero, at: now)
-        case .closed, .collected: break
-        }
+        delays(membership, at: now).retry(task, after: denial, record, &stealer)
     }
 
     /// The session is over, so the lock will not answer the outstanding claims.
@@ -429,27 +403,6 @@ struct Scheduler: Sendable {
     func obstacles(to spec: TaskSpec) -> [Ineligibility] {
         eligibility.reasons(against: spec)
             + (systemFiles.missing(for: spec) ?? []).map(Ineligibility.missingFile)
-    }
-
-    /// How long not to ask for a task that waits for its absent holder; zero for any other task.
-    func absenceDelay(
-        of record: TaskRecord, heldBy holder: NodeID, _ token: FencingToken,
-        _ membership: Membership
-    ) -> Duration {
-        guard record.spec.onPartition == .wait else { return .zero }
-        let state = membership.member(holder)?.state
-        guard state != .evicted, !voids.isForgotten(token, of: holder),
-            voids.isExpired(token, of: holder) || state?.isInReach != true
-        else { return .zero }
-        return Scheduler.absenceDelay(atPlace: stealer.ring.place(for: record.id))
-    }
-
-    /// That delay for the node at this place among the task's candidates.
-    ///
-    /// The task may wait for any length of time. The delay grows with the place, so that many nodes
-    /// ask little more often than few, and one with room still comes soon.
-    static func absenceDelay(atPlace place: Int) -> Duration {
-        min(absenceDelayMin * (1 + place), absenceDelayMax)
     }
 
     // MARK: Rules
@@ -481,43 +434,9 @@ struct Scheduler: Sendable {
         return attempt.node != node && membership.isReachable(attempt.node)
     }
 
-    /// Postpones a new candidate for as long as a claim would be futile, or another node's job.
-    private mutating func delay(
-        _ record: TaskRecord, onlyCloses: Bool, _ membership: Membership, at now: Instant
-    ) {
-        let task = record.id
-        // An own attempt that ended before a restart is closed at once: the lock gives the task to
-        // others as soon as the earlier lease is over.
-        let isOwnEnd = record.state.isTerminal && record.latestAttempt?.node == node
-        if onlyCloses, !isOwnEnd { stealer.postpone(task, until: now + closeDelay(of: task)) }
-        if record.state != .queued, let attempt = record.latestAttempt {
-            if !record.state.isTerminal, stealer.lag(for: task) >= 1,
-                membership.member(attempt.node)?.state == .dead,
-                !voids.isExpired(attempt.token, of: attempt.node)
-            {
-                stealer.postpone(task, until: now + Scheduler.expiryWait)
-            }
-            let delay = absenceDelay(of: record, heldBy: attempt.node, attempt.token, membership)
-            stealer.postpone(task, until: now + delay)
-            if delay > .zero { stealer.markHeld(task) }
-        }
-        stealer.postpone(task, until: now + RestartBackoff.delay(before: record))
-    }
-
-    /// A canceled task that nobody holds is closed by whichever node comes first.
-    private mutating func closeCanceled(
-        _ record: TaskRecord, _ membership: Membership, at now: Instant
-    ) -> LockEvent {
-        stealer.postpone(record.id, until: now + Scheduler.cancelRetryInterval)
-        if let attempt = record.latestAttempt {
-            let delay = absenceDelay(of: record, heldBy: attempt.node, attempt.token, membership)
-            stealer.postpone(record.id, until: now + delay)
-        }
-        return .close(record.id, nil, TaskOutcome(kind: .canceled), birth: record.birth)
-    }
-
-    private func closeDelay(of task: TaskID) -> Duration {
-        Scheduler.closeWait * (1 + Int(stealer.lag(for: task)))
+    /// The rules by which candidates are put off, at this instant.
+    func delays(_ membership: Membership, at now: Instant) -> ClaimDelays {
+        ClaimDelays(node: node, voids: voids, membership: membership, now: now)
     }
 
     /// Offers a node's tasks afresh, without the delays that they had.

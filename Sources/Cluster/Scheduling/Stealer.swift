@@ -142,20 +142,6 @@ package struct Stealer: Sendable {
 
     // MARK: Asking
 
-    /// A task whose wait is over, and what it reserves.
-    package struct Choice: Hashable, Sendable {
-        /// The task.
-        package let task: TaskID
-        fileprivate let resources: Resources
-        /// Whether it takes room that is kept for another task.
-        let isBackfill: Bool
-
-        init(_ candidate: StealQueue.Candidate, isBackfill: Bool = false) {
-            (task, resources) = (candidate.task, candidate.resources)
-            self.isBackfill = isBackfill
-        }
-    }
-
     /// A look at the candidates that the node has room for, in the order in which it prefers them.
     package struct Pass: Sendable {
         fileprivate let shares: ClusterShares

@@ -40,7 +40,7 @@ struct RoomForecast {
                 let left = max(timeout - age, .zero)
                 blockers.append(
                     Blocker(resources: spec.resources, timeLeft: left, grace: spec.grace))
-            } else if spec.restart == .always, !spec.isPreemptible {
+            } else if spec.isService {
                 needed = needed + spec.resources
             } else {
                 let left = RoomForecast.guessMin + age / 8
@@ -64,4 +64,9 @@ struct RoomForecast {
         limit = guesses.isEmpty ? ends.max() ?? .zero : nil
         blockedTime = inTheWay(blockers.filter { $0.grace != nil }).first?.timeLeft ?? .zero
     }
+}
+
+extension TaskSpec {
+    /// Whether the task is taken never to give its room back; a rank has that policy for another reason.
+    var isService: Bool { restart == .always && timeout == nil && !isPreemptible && ranks == nil }
 }

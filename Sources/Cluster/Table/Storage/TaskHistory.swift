@@ -188,7 +188,8 @@ struct TaskHistory: Sendable {
     private mutating func insert(_ entry: Entry, for record: TaskRecord) {
         guard let closed = record.closed else { return }
         let rank = Rank(closed: closed, id: record.id)
-        let isRetained = record.spec.retention != nil
+        // A rank goes with its task, and displaces no other.
+        let isRetained = record.spec.retention != nil || record.isRank
         let replaced = isRetained ? retained.set(entry, for: rank) : ordinary.set(entry, for: rank)
         used.lockSizeBytes += entry.lockSizeBytes - (replaced?.lockSizeBytes ?? 0)
         guard replaced == nil, let parts = charges[record.id] else { return }

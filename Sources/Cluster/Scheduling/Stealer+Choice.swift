@@ -1,0 +1,17 @@
+package import Model
+
+extension Stealer {
+    /// A task whose wait is over, and what it reserves.
+    package struct Choice: Hashable, Sendable {
+        /// The task.
+        package let task: TaskID
+        let resources: Resources
+        /// Whether it takes room that is kept for another task.
+        let isBackfill: Bool
+
+        init(_ candidate: StealQueue.Candidate, isBackfill: Bool = false) {
+            (task, resources) = (candidate.task, candidate.resources)
+            self.isBackfill = isBackfill
+        }
+    }
+}
