@@ -9,7 +9,8 @@
 // exit code is 0 if all members succeeded, 128 plus the signal if the chunk was stopped, 125 after an
 // error of this program, and otherwise 1.
 //
-// The program is linked statically, since an image need not have a C library.
+// The program is linked statically, since an image need not have a C library. For that reason it is
+// also, under other names, the two programs that a task with a launcher needs (ranks.h).
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -17,6 +18,7 @@
 #include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/signalfd.h>
@@ -28,6 +30,7 @@
 #include "members.h"
 #include "overwrites.h"
 #include "process.h"
+#include "ranks.h"
 #include "system.h"
 
 struct member {
@@ -196,6 +199,8 @@ static int run_members(char **command) {
 }
 
 int main(int argc, char **argv) {
+    if (argc == 2 && strcmp(argv[0], RANK_FOLDER "/magpie-idle") == 0) return run_idle(atoi(argv[1]));
+    if (argc > 0 && strcmp(basename(argv[0]), "magpie-rsh") == 0) return run_remote_shell(argv + 1);
     if (argc < 3) {
         fputs("usage: magpie-chunk MEMBERS PROGRAM ARGS...\n", stderr);
         return 125;

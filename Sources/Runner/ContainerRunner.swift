@@ -247,6 +247,12 @@ package final class ContainerRunner: @unchecked Sendable {
         }
     }
 
+    /// The containers that have not been removed; blocks.
+    package var containers: [ContainerID] { janitor.containers }
+
+    /// Where a container has the socket of `magpie-rsh`, if its task has a launcher.
+    package func rankFolder(of id: ContainerID) -> RankFolder { RankFolder(paths(id)) }
+
     /// Measures what a container's processes use, on a thread of its own.
     package func measure(_ id: ContainerID, _ handler: @escaping @Sendable (UsageSample?) -> Void) {
         pool.async { [self] in

@@ -25,6 +25,7 @@ final class NodeDriver: @unchecked Sendable {
     let blobs: BlobService
     /// Connections that are forwarded to tasks.
     let forwards: ForwardService
+    private var shells: RemoteShellService?
     let queueHistory = QueueHistory()
     let dataDirectory: String
     let logger: Logger
@@ -88,6 +89,7 @@ final class NodeDriver: @unchecked Sendable {
             transport.advertised = box.value.configuration.advertise
             self.node = RunningNode(box.value)
             self.store = store
+            shells = runner.map { RemoteShellService(runner: $0, driver: self) }
             changes.start(node: box.value.id)
             handle(.wallClock(NodeDriver.wallTime))
             _ = loop.scheduleRepeatedTask(initialDelay: .zero, delay: .seconds(2)) {
@@ -127,6 +129,8 @@ final class NodeDriver: @unchecked Sendable {
             replies = [:]
             changes.finish()
             blobTask?.cancel()
+            shells?.stop()
+            shells = nil
         }.get()
         await backgroundLog.flush()
     }
@@ -259,6 +263,7 @@ final class NodeDriver: @unchecked Sendable {
         case .persist(let writes, let ticket):
             store?.submit(writes, ticket)
         case .container(let id, let command):
+            shells?.willPerform(command, on: id)
             runner?.perform(id, command)
         case .armGuard(let deadline):
             runner?.arm(until: deadline)

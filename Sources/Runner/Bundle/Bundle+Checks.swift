@@ -53,7 +53,7 @@ extension BundleWriter {
 
     /// Checks that the task's user can execute its program.
     func checkProgram(_ plan: ContainerPlan) throws(ContainerFailure) {
-        guard !plan.hasEntryAsProgram else { return }
+        guard !plan.hasEntryAsProgram, Rank(plan.spec)?.isIdle != true else { return }
         let spec = plan.spec
         try BundleWriter.find(
             spec.command.first ?? "", in: plan.tree, by: plan.account.user,

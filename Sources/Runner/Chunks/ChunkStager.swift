@@ -46,11 +46,11 @@ struct ChunkStager: Sendable {
         try entries.read(chunk.indices, in: tree, from: blobs.reader(of: tree)) { try body($0, $1) }
     }
 
-    /// The program's path without links; if it is unusable, the chunk is left to other nodes.
-    private func usableProgram(for plan: ContainerPlan) throws(WorkInputs.Failure) -> String {
+    /// The program's path without links; if it is unusable, the task is left to other nodes.
+    func usableProgram(for plan: ContainerPlan) throws(WorkInputs.Failure) -> String {
         guard let program, let status = Files.target(program) else {
             throw .declined(
-                "the node cannot run this chunk because magpie-chunk is missing; install it next "
+                "the node cannot run this task because magpie-chunk is missing; install it next "
                     + "to the daemon, and restart the daemon")
         }
         let isOwner = plan.account.user.user == 0 && !plan.spec.options.hasUserNamespace

@@ -32,10 +32,8 @@ extension ContainerPlan {
             spec.environment, ["MAGPIE_ARRAY_ID=\(chunk.array)"])
         // The limit on processes is each member's, and `magpie-chunk` runs beside it.
         if chunk.hasSeveralMembers, spec.pidsMax < Self.pidsMaxOfKernel { plan.spec.pidsMax += 1 }
-        plan.ownFiles = [(program, Self.chunkProgramTarget), (memberFile, Self.memberFileTarget)]
-        for file in plan.ownFiles {
-            plan.tree.mount(file.source, at: file.target, isReadOnly: true)
-        }
+        plan.mountOwn(program, at: Self.chunkProgramTarget)
+        plan.mountOwn(memberFile, at: Self.memberFileTarget)
         return plan
     }
 

@@ -19,6 +19,7 @@ struct ContainerPlanner {
         var spec = try images.resolve(settled, paths, &notes)
         let edits = try devices.claim(chosen, for: paths)
         spec.environment = edits.environment(between: spec.environment, and: wanted.environment)
+        Rank(spec)?.describe(in: &spec, below: wanted.environment, &notes)
         if spec.options.hostname == ContainerOptions.nodeHostname {
             spec.options.hostname = bundles.configuration.nodeName
         }

@@ -119,7 +119,7 @@ package enum Doctor {
     }
 
     private static func chunkProgram(_ machine: Machine) -> Finding {
-        let (name, use) = ("magpie-chunk", "runs arrays with --chunk")
+        let (name, use) = ("magpie-chunk", "runs arrays with --chunk, and tasks with --launcher")
         return machine.programs.contains(name)
             ? Finding(subject: name, level: .ok, message: use)
             : Finding(

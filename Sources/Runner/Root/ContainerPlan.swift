@@ -21,7 +21,7 @@ struct ContainerPlan {
     /// The task's installed folders, once they are unpacked.
     private(set) var software: SoftwareMounts
     /// Files of the node that are mounted read-only, after everything else.
-    var ownFiles: [(source: String, target: String)] = []
+    private(set) var ownFiles: [(source: String, target: String)] = []
 
     /// The host name that the task sees.
     var hostname: String { spec.options.hostname ?? "magpie" }
@@ -87,6 +87,12 @@ struct ContainerPlan {
         } catch {
             throw ContainerFailure(code: 125, message: "\(error)")
         }
+    }
+
+    /// Mounts a file or folder of the node, whose path has no links.
+    mutating func mountOwn(_ source: String, at target: String) {
+        ownFiles.append((source, target))
+        tree.mount(source, at: target, isReadOnly: true)
     }
 
     private static func mountWork(

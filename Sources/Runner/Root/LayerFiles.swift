@@ -51,7 +51,11 @@ struct LayerFiles {
         var hosts = plan.spec.options.network != .none ? Files.read("/etc/hosts") ?? [] : []
         if !hosts.isEmpty { hosts.append(UInt8(ascii: "\n")) }
         if !hosts.contains(Array("localhost".utf8)) { hosts += loopback.utf8 }
-        hosts += "127.0.1.1\t\(plan.hostname)\n".utf8
+        if let rank = Rank(plan.spec) {
+            hosts = rank.hosts.hostsFile(from: hosts)
+        } else {
+            hosts += "127.0.1.1\t\(plan.hostname)\n".utf8
+        }
         return [
             ("hosts", hosts), ("hostname", Array("\(plan.hostname)\n".utf8)),
             ("resolv.conf", resolverSettings),

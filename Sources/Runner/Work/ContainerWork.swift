@@ -45,6 +45,9 @@ struct ContainerWork {
                 plan = try stageFiles(plan, paths)
                 if let notice = paths.work.inputNotice { notes.insert(notice, at: 0) }
             }
+            if let rank = Rank(plan.spec), rank.hasLauncher {
+                return try stageHelper(of: rank, plan, paths)
+            }
             return try chunk.map { try stageMembers(of: $0, plan, paths) } ?? plan
         } catch let failure as WorkInputs.Failure {
             switch failure {
@@ -114,6 +117,17 @@ struct ContainerWork {
         try bundles.checkProgram(plan)
         try paths.work.finish(plan)
         return plan
+    }
+
+    /// Gives a container what a launcher needs.
+    private func stageHelper(of rank: Rank, _ plan: ContainerPlan, _ paths: ContainerPaths) throws
+        -> ContainerPlan
+    {
+        try inputs.perform("prepare the launcher's helper", paths) {
+            try RankFolder(paths).stage(
+                rank, plan, program: chunks.usableProgram(for: plan),
+                stopSignal: paths.stopSignal(chosen: plan.spec.options.stopSignal))
+        }
     }
 
     /// Has a container run a chunk's members.

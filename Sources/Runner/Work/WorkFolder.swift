@@ -89,7 +89,7 @@ struct WorkFolder: Sendable {
                 utimensat(AT_FDCWD, path, [input.st_atim, input.st_mtim], 0)
             }
         }
-        if let spec = plan.spec.checkpoint, let target = plan.work?.target {
+        if let spec = plan.spec.checkpoint, plan.spec.owningTask == nil, let target = plan.work?.target {
             try CheckpointFolder.record(spec, in: self, mountPoint: Files.path(target))
         }
         let record = mountPoints.map { $0.joined(separator: "/") + "\0" }.joined()
@@ -111,6 +111,10 @@ struct WorkFolder: Sendable {
         var options = PackOptions()
         options.progress = { ticket.admit($0) }
         options.sizeBytesMax = sizeBytesMax
+        switch selection {
+        case .below?: break
+        default: options.filter = RestoredFiles(in: self)?.decide
+        }
         func pack(_ top: String, changes: PackSelection) throws -> FileTree {
             options.selection = try LinkTargets(in: top, changes: changes)
                 .adding(to: selection ?? changes)
@@ -148,10 +152,10 @@ struct WorkFolder: Sendable {
         options.isUntrusted = true
         let mountPoints = self.mountPoints
         if !mountPoints.isEmpty {
-            options.filter = { path, status in
+            options.filter = { [other = options.filter] path, status in
                 if mountPoints.contains(path) { return .skip }
                 let isParent = status.kind == .folder && mountPoints.contains(where: path.contains)
-                return isParent ? .descend : .include
+                return isParent ? .descend : other?(path, status) ?? .include
             }
         }
         return try TreePacker.pack([PackSource(path: folder)], into: writer, options: options).tree

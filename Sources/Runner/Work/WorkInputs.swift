@@ -97,6 +97,9 @@ final class WorkInputs: Sendable {
                     "the checkpoint replaced \(FileTreeError.quoted(spec.folder)) of the inputs"
                 notice = notice.map { "\($0); \(replaced)" } ?? replaced
             }
+            if let spec = plan.spec.checkpoint, spec.start != nil, plan.spec.owningTask != nil {
+                try RestoredFiles.record(TreePath(spec.folder), in: folder)
+            }
             if let notice { try Files.write(Array(notice.utf8), to: folder.inputNoticeFile) }
             return software
         } catch {

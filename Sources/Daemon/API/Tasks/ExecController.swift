@@ -84,6 +84,7 @@ struct ExecController: Sendable {
     /// makes `write` throw.
     static func passOutput(
         presenceInterval: Duration = presenceInterval,
+        as encode: (ExecSessionReply) throws -> (ByteBuffer, next: UInt64?) = lines,
         ask: @escaping @Sendable (ExecSessionCommand) async throws -> ExecSessionReply,
         write: (ByteBuffer) async throws -> Void
     ) async throws {
@@ -97,13 +98,12 @@ struct ExecController: Sendable {
                 where [.unavailable, .overloaded].contains(refusal.code)
             {
                 guard ContinuousClock.now - lastSign < absenceMax else {
-                    let last = ExecSessionFrame(exitCode: 125, failure: refusal.message)
-                    return try await write(try ByteBuffer(json: last))
+                    return try await write(try encode(.refused(.gone, refusal.message)).0)
                 }
                 try await Task.sleep(for: .milliseconds(200))
                 continue
             }
-            let (lines, next) = try lines(of: answer, after: place)
+            let (lines, next) = try encode(answer)
             // Asked again from the same place: that confirms nothing. Ends with this turn of the loop.
             let question = ExecSessionCommand.read(from: place, waitAtMost: .zero)
             async let _ = repeating(question, every: presenceInterval, ask)
@@ -123,9 +123,7 @@ struct ExecController: Sendable {
     }
 
     /// What is sent of an answer, and where to go on; nowhere when it was the last one.
-    private static func lines(
-        of answer: ExecSessionReply, after place: UInt64
-    ) throws -> (ByteBuffer, next: UInt64?) {
+    static func lines(of answer: ExecSessionReply) throws -> (ByteBuffer, next: UInt64?) {
         guard case .output(let runs, let next, let end) = answer else {
             var reason = "the session has ended"
             if case .refused(_, let text) = answer { reason = text }

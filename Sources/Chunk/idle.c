@@ -1,0 +1,25 @@
+// The main process of a rank in which a launcher starts processes.
+//
+// It has no children. The first process of the container's PID namespace reaps all orphans.
+#define _GNU_SOURCE
+#include <signal.h>
+#include <unistd.h>
+
+#include "ranks.h"
+
+enum { look_interval_us = 20 * 1000 };
+
+int run_idle(int stop_signal) {
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, NULL);
+    // The daemon is outside the container, where senders have no ID.
+    siginfo_t received;
+    while (sigwaitinfo(&all, &received) != stop_signal || received.si_pid != 0) {}
+    // So is the monitor. With any other parent, -1 could mean all processes of a machine.
+    if (getppid() != 0) return 0;
+    // The container ends with this process, and the others are owed their grace period.
+    kill(-1, stop_signal);
+    while (kill(-1, 0) == 0) usleep(look_interval_us);
+    return 0;
+}

@@ -1,0 +1,147 @@
+import Cluster
+import Model
+import NIOCore
+import Runner
+
+/// Runs the commands of one container's `magpie-rsh` as exec sessions in the ranks of its attempt.
+///
+/// The helper chooses only a line of the roster, whose token names one container for good.
+struct RemoteShell: Sendable {
+    typealias Input = NIOAsyncChannelInboundStream<ByteBuffer>
+
+    let task: TaskID
+    let hosts: RankHosts
+    let driver: NodeDriver
+
+    /// The pause before a node is asked again that is busy or has not answered.
+    private static let retryInterval: Duration = .milliseconds(200)
+    /// How often a wait for a rank's start checks that the helper is still there.
+    private static let startWait: Duration = .seconds(2)
+
+    /// Serves one connection until its command has ended, or the helper is gone.
+    func serve(_ input: Input, on channel: any Channel) async throws {
+        var (parts, pending) = (input.makeAsyncIterator(), ByteBuffer())
+        let call: Call
+        do {
+            let host = try await Self.text(from: &pending, &parts)
+            let command = try await Self.text(from: &pending, &parts)
+            call = try await open(ExecProgram(remoteShellCommand: command), on: host, for: channel)
+        } catch let refusal as Refusal {
+            return try await channel.writeAndFlush(RemoteShellFrames.failure(refusal.message))
+        }
+        async let output: Void = passOutput(of: call, to: channel)
+        do {
+            var place = try await pass(pending, at: 0, to: call, for: channel)
+            while let part = try await parts.next() {
+                place = try await pass(part, at: place, to: call, for: channel)
+            }
+            _ = try await insist(.write([], at: place, isEnd: true), in: call, for: channel)
+        } catch {
+            // The session or the connection has ended, which the output's side finds too.
+        }
+        await output
+    }
+
+    /// Reads up to the next NUL byte.
+    private static func text(from pending: inout ByteBuffer, _ parts: inout Input.AsyncIterator)
+        async throws -> String
+    {
+        let sizeBytesMax = ExecProgram.textSizeBytesMax
+        var bytes: [UInt8] = []
+        while bytes.count <= sizeBytesMax {
+            guard let byte = pending.readInteger(as: UInt8.self) else {
+                guard let part = try await parts.next() else { throw ChannelError.eof }
+                pending = part
+                continue
+            }
+            if byte == 0 {
+                guard let text = String(validating: bytes, as: UTF8.self) else { break }
+                return text
+            }
+            bytes.append(byte)
+        }
+        throw Refusal(
+            .invalid,
+            "the command must be UTF-8 of at most \(sizeBytesMax >> 10) KiB; pipe it to sh instead")
+    }
+
+    private func open(_ program: ExecProgram, on host: String, for channel: any Channel)
+        async throws -> Call
+    {
+        guard let rank = hosts.rank(named: host) else {
+            throw Refusal(
+                .notFound,
+                "\(host) does not name one rank of this task; use a name from MAGPIE_HOSTNAMES, or "
+                    + "a number from 0 to \(hosts.names.count - 1)")
+        }
+        let entry = hosts.roster.entries[rank]
+        let container = ContainerID(task: RankNames(task: task).id(of: rank), token: entry.token)
+        // If a rank never starts, the core ends the attempt, and with it the helper.
+        while try await !hasStarted(container) {
+            try await channel.writeAndFlush(RemoteShellFrames.probe)
+        }
+        let call = Call(number: .random(in: 0 ... .max), container: container, holder: entry.node)
+        let answer = try await insist(.open(.program(program)), in: call, for: channel)
+        if case .refused(_, let reason) = answer { throw Refusal(.conflict, "\(host): \(reason)") }
+        return call
+    }
+
+    /// Waits a while for a container to have started, or ended.
+    private func hasStarted(_ container: ContainerID) async throws -> Bool {
+        try await driver.watch(atMost: Self.startWait) { node -> (Bool, [TaskID]) in
+            let attempt = node.task(container.task)?.attempts.last { $0.token == container.token }
+            let hasStarted = attempt.map { ![.claimed, .starting].contains($0.phase) } ?? false
+            return (hasStarted, hasStarted ? [] : [container.task])
+        }
+    }
+
+    private func passOutput(of call: Call, to channel: any Channel) async {
+        try? await ExecController.passOutput(
+            as: RemoteShellFrames.frames, ask: { try await ask($0, in: call) },
+            write: { try await channel.writeAndFlush($0) })
+        channel.close(promise: nil)
+        _ = try? await ask(.close, in: call)
+    }
+
+    /// Passes a part of the input on; returns the place after it.
+    private func pass(_ part: ByteBuffer, at start: UInt64, to call: Call, for channel: any Channel)
+        async throws -> UInt64
+    {
+        var place = start
+        let end = start + UInt64(part.readableBytes)
+        while place < end {
+            let rest = part.readableBytesView.dropFirst(Int(place - start))
+            let bytes = Array(rest.prefix(ExecSessionCommand.chunkSizeBytesMax))
+            let answer = try await insist(
+                .write(bytes, at: place, isEnd: false), in: call, for: channel)
+            guard case .taken(let taken) = answer, (place...end).contains(taken) else {
+                throw ChannelError.inputClosed
+            }
+            place = taken
+        }
+        return end
+    }
+
+    /// Repeats a command while a node is busy or silent, for as long as the helper waits.
+    private func insist(_ command: ExecSessionCommand, in call: Call, for channel: any Channel)
+        async throws -> ExecSessionReply
+    {
+        while true {
+            do {
+                let answer = try await ask(command, in: call)
+                guard case .refused(.overloaded, _) = answer else { return answer }
+            } catch let refusal as Refusal where [.unavailable, .overloaded].contains(refusal.code) {
+                // A node that stays silent loses its lease, which ends the attempt.
+            }
+            try await channel.writeAndFlush(RemoteShellFrames.probe)
+            try await Task.sleep(for: Self.retryInterval)
+        }
+    }
+
+    private func ask(_ command: ExecSessionCommand, in call: Call) async throws -> ExecSessionReply
+    {
+        let reply = try await driver.ask(.call(call, command), audit: nil)
+        guard case .call(_, let answer) = reply else { return .refused(.gone, "no response") }
+        return answer
+    }
+}

@@ -1,0 +1,46 @@
+import Model
+import NIOCore
+
+/// What the daemon sends to `magpie-rsh`; `Sources/Chunk/rsh.c` describes and reads it.
+enum RemoteShellFrames {
+    private enum Kind: UInt8 {
+        case output = 1
+        case errors = 2
+        case exit = 3
+    }
+
+    /// A frame that says nothing; writing it fails if the helper is gone.
+    static let probe = frame(.output, [])
+
+    /// The frames for an answer, and where to read on; nowhere after the last one.
+    static func frames(of answer: ExecSessionReply) -> (ByteBuffer, next: UInt64?) {
+        guard case .output(let runs, let next, let end) = answer else {
+            if case .refused(_, let reason) = answer { return (failure(reason), nil) }
+            return (failure("the session has ended"), nil)
+        }
+        var buffer = probe
+        for run in runs {
+            buffer.writeImmutableBuffer(frame(run.stream == .stderr ? .errors : .output, run.bytes))
+        }
+        switch end {
+        case nil: return (buffer, next)
+        case .exited(let code)?: buffer.writeMultipleIntegers(Kind.exit.rawValue, code)
+        case .failed(let cause)?: buffer.writeImmutableBuffer(failure(cause.message))
+        }
+        return (buffer, nil)
+    }
+
+    /// A message, and the exit code that ssh has for its own failures.
+    static func failure(_ reason: String) -> ByteBuffer {
+        var buffer = frame(.errors, Array("magpie-rsh: \(reason)\n".utf8))
+        buffer.writeMultipleIntegers(Kind.exit.rawValue, Int32(255))
+        return buffer
+    }
+
+    private static func frame(_ kind: Kind, _ bytes: [UInt8]) -> ByteBuffer {
+        var buffer = ByteBuffer()
+        buffer.writeMultipleIntegers(kind.rawValue, UInt32(bytes.count))
+        buffer.writeBytes(bytes)
+        return buffer
+    }
+}

@@ -1,0 +1,44 @@
+import FileTrees
+import Glibc
+import Model
+
+/// The files of rank 0's checkpoint as another rank got them.
+///
+/// Unless that rank changes them they are not its outputs, where they would clash with rank 0's newer ones.
+struct RestoredFiles {
+    private let stamps: Set<[UInt8]>
+
+    /// Longer than a tick of the clock that stamps files.
+    private static let tickMicrosecondsMax: UInt32 = 11_000
+
+    /// Reads what `record` has noted; `nil` if it has not.
+    init?(in work: WorkFolder) {
+        guard let bytes = Files.read(Self.file(in: work)) else { return nil }
+        stamps = Set(bytes.split(separator: 0).map(Array.init))
+    }
+
+    /// Notes all that is in a folder which was just restored.
+    static func record(_ folder: TreePath, in work: WorkFolder) throws {
+        var bytes: [UInt8] = []
+        var options = PackOptions()
+        (options.selection, options.isUntrusted) = (.below(folder), true)
+        options.filter = { path, status in
+            if folder.contains(path) { bytes += stamp(path, status) + [0] }
+            return .include
+        }
+        _ = try TreePacker.measure([PackSource(path: work.root)], options: options)
+        try Files.write(bytes, to: file(in: work))
+        usleep(tickMicrosecondsMax)
+    }
+
+    /// Leaves out what is unchanged.
+    func decide(_ path: TreePath, _ status: FileStatus) -> PackDecision {
+        stamps.contains(Self.stamp(path, status)) ? .descend : .include
+    }
+
+    private static func file(in work: WorkFolder) -> String { "\(work.directory)/restored" }
+
+    private static func stamp(_ path: TreePath, _ status: FileStatus) -> [UInt8] {
+        Array("\(status.changedNanoseconds) \(status.modifiedNanoseconds) ".utf8) + path.bytes
+    }
+}

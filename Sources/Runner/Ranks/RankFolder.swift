@@ -1,0 +1,93 @@
+import CShims
+import Glibc
+package import Model
+
+/// What each container of a task with a launcher has mounted: host files, the helper and its socket.
+///
+/// The folder is mounted and not the socket, so that a later daemon can listen there again.
+package struct RankFolder: Sendable {
+    /// The folder's entries; `Sources/Chunk` knows the first three by name.
+    enum Item: String {
+        case socket
+        case shell = "magpie-rsh"
+        case idle = "magpie-idle"
+        case openMPIHosts = "hostfile"
+        case mpichHosts = "machinefile"
+
+        /// Its path in the container.
+        var path: String { "\(RankFolder.target)/\(rawValue)" }
+    }
+
+    /// The container that has the folder.
+    package let container: ContainerID
+    /// Closed to the node's other users, since any user in the container may open the socket.
+    private let directory: String
+
+    private static let target = "/dev/.magpie"
+
+    private var mounted: String { "\(directory)/mounted" }
+    private var taskFile: String { "\(directory)/task" }
+    private var rosterFile: String { "\(directory)/roster" }
+
+    init(_ paths: ContainerPaths) {
+        (container, directory) = (paths.id, "\(paths.bundle)/rank")
+    }
+
+    /// Fills the folder, and returns the plan that mounts it and `program`, which is `magpie-chunk`.
+    func stage(_ rank: Rank, _ plan: ContainerPlan, program: String, stopSignal: Int32) throws
+        -> ContainerPlan
+    {
+        try Files.makeDirectory(directory)
+        try Files.makeDirectory(mounted, mode: 0o755)
+        try Files.write(text: "\(plan.spec.owningTask ?? container.task)", to: taskFile)
+        try Files.write(rank.hosts.roster.encoded, to: rosterFile)
+        for (item, separator) in [(Item.openMPIHosts, " slots="), (.mpichHosts, ":")] {
+            let lines = rank.hosts.names.map { "\($0)\(separator)\(rank.slotCount)\n" }
+            try Files.write(text: lines.joined(), to: path(of: item))
+            chmod(path(of: item), 0o644)
+        }
+        for link in [path(of: .shell), path(of: .idle)] {
+            guard symlink(ContainerPlan.chunkProgramTarget, link) == 0 else {
+                throw Files.failure("create", link)
+            }
+        }
+        var plan = plan
+        plan.mountOwn(program, at: ContainerPlan.chunkProgramTarget)
+        plan.mountOwn(Files.realPath(mounted), at: Self.target)
+        if rank.isIdle { plan.spec.command = [Item.idle.path, "\(stopSignal)"] }
+        return plan
+    }
+
+    /// The task and the ranks that the container may reach; `nil` if its task has no launcher.
+    package var attempt: (task: TaskID, hosts: RankHosts)? {
+        guard let task = Files.text(taskFile).flatMap({ TaskID($0) }),
+            let roster = Files.read(rosterFile).flatMap({ try? Roster(decoding: $0) })
+        else { return nil }
+        return (task, RankHosts(roster))
+    }
+
+    /// Listens in place of any earlier daemon; the socket is the caller's to close.
+    package func listen() throws(RunnerError) -> Int32 {
+        // The helper must never find a socket that it may not open.
+        let (draft, path) = ("\(directory)/socket", path(of: .socket))
+        unlink(draft)
+        let socket = magpie_listen(draft)
+        guard socket >= 0, chmod(draft, 0o666) == 0, rename(draft, path) == 0 else {
+            let failure = Files.failure("listen on", path)
+            if socket >= 0 { close(socket) }
+            throw failure
+        }
+        return socket
+    }
+
+    private func path(of item: Item) -> String { "\(mounted)/\(item.rawValue)" }
+}
+
+extension ExecProgram {
+    /// A shell command whose children outlive its session and the daemon, as MPI's daemons must.
+    package init(remoteShellCommand command: String) {
+        let unmarked = #"unset \#(ExecSession.mark); exec /bin/sh -c "$1""#
+        self.init(command: ["/bin/sh", "-c", unmarked, "sh", command])
+        hasInput = true
+    }
+}

@@ -1,0 +1,89 @@
+import Model
+
+/// The variables from which a rank's programs learn where the others are; `Docs/MPI.md` lists them.
+struct RankVariables {
+    let rank: Rank
+    /// The interface with the node's address in the cluster.
+    let interface: NetworkInterface?
+
+    private var roster: Roster { rank.hosts.roster }
+
+    /// The `NAME=VALUE` settings for a spec that has its image's and its user's variables.
+    func settings(for spec: TaskSpec) -> [String] {
+        let given = Set(spec.environment.map { String($0.prefix { $0 != "=" }) })
+        var all = own + torch + interfaces
+        if let task = spec.owningTask { all.append("MAGPIE_TASK_ID=\(task)") }
+        if rank.hasLauncher { all += launchers + openMPIInterfaces(unless: given) }
+        // Each process would otherwise start a thread for every CPU of the rank.
+        let processCount = rank.hasLauncher ? rank.slotCount : rank.gpuCount
+        if processCount > 1, !spec.unnamedLimits.contains(.cpu), !given.contains("OMP_NUM_THREADS")
+        {
+            all.append("OMP_NUM_THREADS=\(max(1, rank.slotCount / processCount))")
+        }
+        return all
+    }
+
+    private var own: [String] {
+        [
+            "MAGPIE_RANK=\(rank.number)", "MAGPIE_NODES=\(roster.entries.count)",
+            "MAGPIE_HOSTS=\(rank.hosts.addresses.joined(separator: ","))",
+            "MAGPIE_HOSTNAMES=\(rank.hosts.names.joined(separator: ","))",
+            "MAGPIE_PORT=\(roster.port)", "MAGPIE_FENCING_TOKEN=\(roster.token)",
+        ]
+    }
+
+    private var torch: [String] {
+        let (first, count) = (roster.entries[0].address, roster.entries.count)
+        // Programs append ":PORT", which an IPv6 address does not survive.
+        let master = first.ip.count == 4 ? first.host : rank.hosts.names[0]
+        let shared = [
+            "MASTER_ADDR=\(master)", "MASTER_PORT=\(roster.port)", "NODE_RANK=\(rank.number)",
+        ]
+        let torchrun = shared + ["NNODES=\(count)", "NPROC_PER_NODE=\(max(1, rank.gpuCount))"]
+        // A launcher numbers its processes itself.
+        let process = rank.hasLauncher ? [] : ["RANK=\(rank.number)", "WORLD_SIZE=\(count)"]
+        return shared + torchrun.map { "PET_\($0)" } + process
+    }
+
+    private var interfaces: [String] {
+        guard let name = interface?.name else { return [] }
+        // Without the second "=", NCCL takes the name as a prefix.
+        return [
+            "GLOO_SOCKET_IFNAME=\(name)", "TP_SOCKET_IFNAME=\(name)", "NCCL_SOCKET_IFNAME==\(name)",
+            "UCX_NET_DEVICES=\(name)",
+        ]
+    }
+
+    private var launchers: [String] {
+        let (shell, hosts) = (RankFolder.Item.shell.path, RankFolder.Item.openMPIHosts.path)
+        return [
+            "MAGPIE_RSH=\(shell)", "MAGPIE_HOSTFILE=\(hosts)",
+            "OMPI_ALLOW_RUN_AS_ROOT=1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1",
+            "OMPI_MCA_orte_default_hostfile=\(hosts)", "OMPI_MCA_plm_rsh_agent=\(shell)",
+            "OMPI_MCA_plm_rsh_no_tree_spawn=1",
+            // Every task would bind to its node's first cores.
+            "OMPI_MCA_hwloc_base_binding_policy=none",
+            // Otherwise nodes on one machine count as one.
+            "OMPI_MCA_if_base_do_not_resolve=1",
+            "PRTE_MCA_prte_default_hostfile=\(hosts)", "PRTE_MCA_plm_ssh_agent=\(shell)",
+            "PRTE_MCA_plm_ssh_no_tree_spawn=1", "PRTE_MCA_hwloc_default_binding_policy=none",
+            "HYDRA_HOST_FILE=\(RankFolder.Item.mpichHosts.path)", "HYDRA_LAUNCHER=rsh",
+            "HYDRA_LAUNCHER_EXEC=\(shell)",
+            // Otherwise rank 0's variables overwrite those of the other ranks.
+            "HYDRA_ENV=none",
+        ]
+    }
+
+    /// Open MPI gives rank 0's values to all nodes, whose interfaces may have other names.
+    ///
+    /// It refuses to have both a list of interfaces to include and one to exclude.
+    private func openMPIInterfaces(unless given: Set<String>) -> [String] {
+        guard let interface else { return [] }
+        let isOneSubnet =
+            interface.ip.count == 4
+            && roster.entries.allSatisfy { interface.isInSubnet($0.address.ip) }
+        return ["OMPI_MCA_btl_tcp", "OMPI_MCA_oob_tcp", "PRTE_MCA_prte"]
+            .filter { !given.contains("\($0)_if_exclude") }
+            .map { "\($0)_if_include=\(isOneSubnet ? interface.subnet : interface.name)" }
+    }
+}
