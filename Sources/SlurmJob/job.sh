@@ -12,6 +12,11 @@
 _signals=(HUP INT QUIT USR1 USR2 ALRM TERM CONT STOP URG)
 _audiences=(signal_steps signal_script signal_all)
 _passed=(HUP INT QUIT USR1 USR2 ALRM TERM)
+# The job's nodes. If it has several, the functions of nodes.sh are there too.
+IFS=, read -ra _hosts <<<"${MAGPIE_HOSTNAMES:-$MAGPIE_NODE_NAME}"
+_here=${MAGPIE_RANK:-0}
+# Matches the patterns that name another file for each task or node.
+_own_file='%[0-9]*[tnN]'
 
 fail() {
     echo "${0##*/}: error: $1" >&2
@@ -30,8 +35,8 @@ expand() {
             a) _value=${SLURM_ARRAY_TASK_ID:-4294967294} ;;
             j) _value=$SLURM_JOB_ID ;;
             J) _value=$SLURM_JOB_ID${2:+.$2} ;;
-            N) _value=$MAGPIE_NODE_NAME ;;
-            n) _value=0 ;;
+            N) _value=${_hosts[_here]} ;;
+            n) _value=$SLURM_NODEID ;;
             s) _value=${2:-batch} ;;
             t) _value=$3 ;;
             u) _value=$SLURM_JOB_USER ;;
@@ -64,19 +69,37 @@ step_processes() {
     grep -lsz "^MAGPIE_SLURM_STEP=${1:+$1$}" /proc/[0-9]*/environ | cut -d / -f 3
 }
 
+# everywhere COMMAND...: runs it on each of the job's nodes.
+everywhere() {
+    "$@"
+    [[ ! $MAGPIE_RSH ]] || on_other_nodes "$@"
+}
+
 signal_steps() {
     # shellcheck disable=SC2046 # One word for each process.
     kill -s "$1" $(step_processes "$2") 2>/dev/null
 }
 
-signal_script() { kill -s "$1" "$_script"; }
+# kill_step STEP: also keeps its other tasks from starting.
+kill_step() {
+    : >"$MAGPIE_SLURM_DIR/killed.$1"
+    signal_steps KILL "$1"
+}
+
+# Whether a task runs, or srun waits for one on another node.
+has_steps() { [[ $(step_processes) ]] || grep -qsx magpie-rsh /proc/[0-9]*/comm; }
+
+signal_script() { ((_here)) || kill -s "$1" "$_script"; }
 
 # srun is left out, since it would pass the signal on to tasks that have it already.
 signal_all() {
     local _folder _name
     for _folder in /proc/[0-9]*; do
         read -r _name <"$_folder/comm" || continue
-        case $_name:${_folder#/proc/} in srun:* | *:1 | *:$$ | *:"$BASHPID") ;; *) kill -s "$1" "${_folder#/proc/}" ;; esac
+        case $_name:${_folder#/proc/} in
+            srun:* | magpie-idle:* | *:1 | *:$$ | *:"$BASHPID") ;;
+            *) kill -s "$1" "${_folder#/proc/}" ;;
+        esac
     done
 }
 
@@ -99,9 +122,14 @@ stop() {
     [[ $1 != timeout ]] && ((_requeues || !_limit || SECONDS + 5 < _limit)) || _cause=' DUE TO TIME LIMIT'
     printf 'slurmstepd: error: *** JOB %s ON %s CANCELLED AT %(%FT%T)T%s ***\n' \
         "$SLURM_JOB_ID" "$MAGPIE_NODE_NAME" -1 "$_cause" >&8
+    # When the cluster stops a job, each node signals its own processes.
+    if [[ $1 == node ]]; then terminate; else everywhere terminate; fi
+    (sleep 30 && signal_all KILL) &
+}
+
+terminate() {
     signal_all CONT
     signal_all TERM
-    (sleep 30 && signal_all KILL) &
 }
 
 # request ENDING: asks the main process to stop the job. Its signal means "cancel" unless a file says otherwise.
@@ -130,14 +158,18 @@ describe_job() {
             SLURM_JOB_ID=$(((SLURM_JOB_ID * 100003 + MAGPIE_ARRAY_INDEX) % 1000000000 + 1000000000))
     fi
     export SLURM_JOBID=$SLURM_JOB_ID SLURM_JOB_UID=$UID SLURM_JOB_GID=${GROUPS[0]}
-    export {SLURM_JOB_NODELIST,SLURM_NODELIST,SLURMD_NODENAME,HOSTNAME}="$MAGPIE_NODE_NAME"
+    export SLURM_{JOB_NODELIST,NODELIST}="${MAGPIE_HOSTNAMES:-$MAGPIE_NODE_NAME}"
+    describe_node
+}
+
+describe_node() {
+    export {SLURMD_NODENAME,HOSTNAME}="${_hosts[_here]}" SLURM_NODEID=$_here
     [[ -d $TMPDIR ]] || export TMPDIR=/tmp
 }
 
 # Puts Slurm's commands first on PATH, and the batch script beside them.
 install_commands() {
     local _name
-    MAGPIE_SLURM_DIR=$(mktemp -d /var/tmp/slurm.XXXXXX 2>/dev/null || mktemp -d) || exit
     export MAGPIE_SLURM_DIR PATH=$MAGPIE_SLURM_DIR/bin:$PATH
     mkdir "$MAGPIE_SLURM_DIR"/{bin,steps} || exit
     for _name in srun scontrol sbatch squeue sacct scancel sinfo; do
@@ -146,6 +178,7 @@ install_commands() {
     echo $$ >"$MAGPIE_SLURM_DIR/pid"
     printf %b "$MAGPIE_SLURM_SCRIPT" >"$MAGPIE_SLURM_DIR/slurm_script"
     chmod u+x "$MAGPIE_SLURM_DIR"/{bin/*,slurm_script}
+    [[ ! $MAGPIE_RSH ]] || describe_nodes
 }
 
 # run_once COMMAND...: runs the batch script, or the only step, until it ends or is stopped.
@@ -161,7 +194,7 @@ run_once() {
     await "$_script"
     _code=$?
     # The container ends with this process, and steps may still be saving their work.
-    while [[ $_ending && $(step_processes) ]]; do sleep 0.2; done
+    while [[ $_ending ]] && has_steps; do sleep 0.2; done
     return $_code
 }
 
@@ -170,6 +203,7 @@ run_job() {
     local _limit=${MAGPIE_SLURM_LIMIT:-0} _warning=$MAGPIE_SLURM_WARNING _requeues=${MAGPIE_SLURM_REQUEUES:-0}
     local _ending='' _name _number _code
     describe_job
+    MAGPIE_SLURM_DIR=$(mktemp -d /var/tmp/slurm.XXXXXX 2>/dev/null || mktemp -d) || exit
     install_commands
     umask "$MAGPIE_SLURM_UMASK"
     unset MAGPIE_SLURM_{PROGRAM,SCRIPT,OUTPUT,ERROR,INPUT,LIMIT,WARNING,MODE,UMASK}
@@ -180,9 +214,9 @@ run_job() {
     esac
     # The shell's own remarks on its children are not the job's output.
     exec 8>&2 2>/dev/null
-    for _name in "${_passed[@]}"; do trap "_interrupted=1; signal_all $_name" "$_name"; done
+    for _name in "${_passed[@]}"; do trap "_interrupted=1; everywhere signal_all $_name" "$_name"; done
     for _number in {0..29}; do
-        trap "_interrupted=1; ${_audiences[_number / 10]} ${_signals[_number % 10]}" $((34 + _number))
+        trap "_interrupted=1; everywhere ${_audiences[_number / 10]} ${_signals[_number % 10]}" $((34 + _number))
     done
     trap '_interrupted=1; stop node' TERM
     trap '_interrupted=1; heed_request' RTMAX
@@ -190,7 +224,7 @@ run_job() {
         run_once "$@"
         _code=$?
         [[ $_ending == requeue ]] || break
-        signal_all KILL
+        everywhere signal_all KILL
         export SLURM_RESTART_COUNT=$((SLURM_RESTART_COUNT + 1))
         [[ $_ending == requeue ]] || break
         _ending=''
@@ -200,18 +234,24 @@ run_job() {
     case $_ending in cancel) exit 192 ;; timeout) exit 191 ;; *) exit $_code ;; esac
 }
 
-# reserve CPUS: waits until the job's other steps leave so many CPUs, and sets _step.
+# reserve CPUS: waits until the job's other steps leave so many CPUs for each task, and sets _step and _chosen.
 reserve() {
-    local _file _used _count _told=''
+    local _file _used _count _node _taken _told=''
     while true; do
         {
             flock 9
-            _used=0
+            _used=() _chosen=() _taken=''
             for _file in "$MAGPIE_SLURM_DIR"/steps/*; do
-                if [[ -e /proc/${_file##*/} ]]; then read -r _count <"$_file" && ((_used += _count)); else rm -f "$_file"; fi
+                [[ -e /proc/${_file##*/} ]] || { rm -f "$_file" && continue; }
+                while read -r _node _count; do ((_used[_node] += _count)); done <"$_file"
             done
-            if ((_used + $1 <= _available)); then
-                echo "$1" >"$MAGPIE_SLURM_DIR/steps/$$"
+            for _node in "${_allowed[@]}"; do
+                _count=$((_shares[${#_chosen[@]}] * $1))
+                ((${#_chosen[@]} < _nodes && _used[_node] + _count <= _available)) || continue
+                _chosen+=("$_node") _taken+="$_node $_count"$'\n'
+            done
+            if ((${#_chosen[@]} == _nodes)); then
+                printf %s "$_taken" >"$MAGPIE_SLURM_DIR/steps/$$"
                 _step=$(wc -l </dev/fd/9)
                 echo >&9
                 return
@@ -225,21 +265,24 @@ reserve() {
 
 read_step_options() {
     local _words _ignored='' _settings
-    _words=$(getopt -n srun -o +n:c:N:o:e:i:D:lK::uQvEJ:m:G:t:w:p:A: \
+    _words=$(getopt -n srun -o +n:c:N:o:e:i:D:lK::uQvEJ:m:G:t:w:x:r:p:A: \
         -l ntasks:,ntasks-per-node:,cpus-per-task:,nodes:,output:,error:,input:,chdir:,label,open-mode:,export: \
         -l overlap,kill-on-bad-exit::,mpi:,nodelist:,time:,unbuffered,quiet,verbose,exclusive::,exact,pty,preserve-env \
         -l job-name:,cpu-bind:,cpu_bind:,mem-bind:,gpu-bind:,hint:,distribution:,threads-per-core:,partition:,account: \
-        -l mem:,mem-per-cpu:,gres:,gpus:,gpus-per-node:,gpus-per-task: -- "$@") || exit 255
+        -l exclude:,relative:,mem:,mem-per-cpu:,gres:,gpus:,gpus-per-node:,gpus-per-task: -- "$@") || exit 255
     eval "set -- $_words"
     while [[ $1 != -- ]]; do
         case $1 in
             -l | --label) _label=1 && shift && continue ;;
             --overlap) _overlap=1 && shift && continue ;;
             -[uQvE] | --unbuffered | --quiet | --verbose | --exact | --pty | --preserve-env) shift && continue ;;
-            -n | --ntasks | --ntasks-per-node) _tasks=$2 ;;
+            -n | --ntasks) _tasks=$2 ;;
+            --ntasks-per-node) _each=$2 ;;
             -c | --cpus-per-task) _cpus=$2 ;;
-            -N | --nodes) [[ ${2%%-*} == 1 ]] || fail "--nodes $2 is not supported: a job has one node" ;;
-            -w | --nodelist) [[ $2 == "$MAGPIE_NODE_NAME" ]] || fail "--nodelist $2: this job has only $MAGPIE_NODE_NAME" ;;
+            -N | --nodes) _nodes=${2%%-*} ;;
+            -w | --nodelist) _listed=$2 ;;
+            -x | --exclude) _excluded=$2 ;;
+            -r | --relative) _relative=$2 ;;
             -t | --time) fail "--time is not supported for a step; use timeout(1)" ;;
             --mpi) [[ $2 == none ]] || fail "--mpi=$2 is not supported; start the program with mpirun" ;;
             -o | --output) _output=$2 ;;
@@ -266,9 +309,10 @@ read_step_options() {
 # Becomes one task of a step.
 start_task() {
     trap - INT QUIT
-    export SLURM_{PROCID,LOCALID}="$1" SLURM_TASK_PID=$BASHPID MAGPIE_SLURM_STEP=$_step
-    if ((_gpus && _tasks > 1)); then
-        CUDA_VISIBLE_DEVICES=$(seq -s , $(($1 * _gpus)) $(($1 * _gpus + _gpus - 1)))
+    [[ ! -e $MAGPIE_SLURM_DIR/killed.$_step ]] || exit 137
+    export SLURM_PROCID=$1 SLURM_LOCALID=$(($1 - _first)) SLURM_TASK_PID=$BASHPID MAGPIE_SLURM_STEP=$_step
+    if ((_gpus && _count > 1)); then
+        CUDA_VISIBLE_DEVICES=$(seq -s , $((SLURM_LOCALID * _gpus)) $((SLURM_LOCALID * _gpus + _gpus - 1)))
         export CUDA_VISIBLE_DEVICES
     fi
     type -P -- "${_command[0]}" >/dev/null && exec -- "${_command[@]}"
@@ -285,50 +329,112 @@ label() {
 # run_task TASK: runs one task with its files and labels, and reports its failure.
 run_task() {
     local _code
+    trap : TERM
     (
         # Each task reads a file from its start; a pipe can go to only one.
         if (($1)); then if [[ -f /dev/stdin ]]; then exec </dev/stdin; else exec </dev/null; fi; fi
         redirect "$_step" "$1"
         [[ $_label ]] || start_task "$1"
         set -o pipefail
+        trap : TERM
         { start_task "$1" 2>&1 >&3 3>&- | label "$1" >&2; } 3>&1 | label "$1"
     ) 2>&7 7>&-
     _code=$?
     ((_code)) || return 0
-    echo "srun: error: $MAGPIE_NODE_NAME: task $1: Exited with exit code $_code" >&7
-    ((!_kills)) || signal_steps KILL "$_step"
+    echo "srun: error: ${_hosts[_here]}: task $1: Exited with exit code $_code" >&7
+    ((!_kills)) || [[ -e $MAGPIE_SLURM_DIR/killed.$_step ]] || everywhere kill_step "$_step"
     return $_code
 } 7>&2 2>/dev/null
 
-run_step() {
-    local _tasks=${SLURM_NTASKS:-1} _cpus='' _gpus=${SLURM_GPUS_PER_TASK##*:} _available=$MAGPIE_SLURM_CPUS
-    local _output='' _error='' _input='' _label='' _overlap=$MAGPIE_SLURM_STEP _kills=0 _command _step _last
-    local _task _name _children=() _code _worst=0
-    read_step_options "$@"
-    ((${#_command[@]})) || fail "No command given to execute."
-    [[ $_tasks:${_cpus:-1}:${_gpus:-0} =~ ^[1-9][0-9]{0,5}:[1-9][0-9]{0,5}:[0-9]{1,4}$ ]] ||
-        fail "Invalid number of tasks, CPUs or GPUs"
-    [[ $_cpus ]] || _cpus=$((_tasks * ${SLURM_CPUS_PER_TASK:-1} > _available ? 1 : ${SLURM_CPUS_PER_TASK:-1}))
-    ((_tasks * _cpus <= _available)) ||
-        fail "Unable to create step for job $SLURM_JOB_ID: More processors requested than permitted"
-    if [[ $_overlap ]]; then reserve 0; else reserve $((_tasks * _cpus)); fi
-    _last=$((_tasks - 1))
-    export SLURM_{STEP_ID,STEPID}="$_step" SLURM_{NTASKS,NPROCS,STEP_NUM_TASKS,STEP_TASKS_PER_NODE}="$_tasks"
-    export SLURM_STEP_NUM_NODES=1 SLURM_STEP_NODELIST=$MAGPIE_NODE_NAME
-    for ((_task = 0; _task < _tasks; _task++)); do
-        for _name in "$_output" "$_error"; do [[ ! $_name ]] || prepare "$(expand "$_name" "$_step" $_task)"; done
-    done
-    for ((_task = 0; _task < _tasks; _task++)); do
-        (trap - INT QUIT && run_task $_task) <&0 &
-        _children+=($!)
-    done
-    for _name in "${_passed[@]}"; do trap "_interrupted=1; signal_steps $_name $_step" "$_name"; done
-    for _task in "${_children[@]}"; do
-        await "$_task"
+# await_all PID...: returns the highest exit code.
+await_all() {
+    local _child _code _worst=0
+    for _child; do
+        await "$_child"
         _code=$?
         ((_code <= _worst)) || _worst=$_code
     done
-    exit $_worst
+    return $_worst
+}
+
+# run_tasks PLACE: runs this node's tasks; PLACE counts the step's nodes from 0.
+run_tasks() {
+    local _count=${_shares[$1]} _first=0 _task _name _children=()
+    for _task in "${_shares[@]::$1}"; do ((_first += _task)); done
+    SLURM_NODEID=$1 SLURM_GTIDS=$(seq -s , $_first $((_first + _count - 1)))
+    for _task in ${SLURM_GTIDS//,/ }; do
+        for _name in "$_output" "$_error"; do
+            [[ ! $_name =~ $_own_file ]] || prepare "$(expand "$_name" "$_step" "$_task")"
+        done
+    done
+    for _task in ${SLURM_GTIDS//,/ }; do
+        (trap - INT QUIT && run_task "$_task") <&0 &
+        _children+=($!)
+    done
+    # A node that stops the job signals every process, and the tasks' last output must still get out.
+    trap _interrupted=1 TERM
+    await_all "${_children[@]}"
+}
+
+# Sets _allowed to the nodes that the step may use, and _shares to the number of tasks on each that it will use.
+lay_out_step() {
+    local _node _name _names
+    IFS=, read -ra _names <<<"$_listed,$_excluded"
+    for _name in "${_names[@]}"; do
+        [[ ! $_name || " ${_hosts[*]} " == *" $_name "* ]] || fail "unknown node $_name: this job has only ${_hosts[*]}"
+    done
+    for ((_node = _relative; _node < ${#_hosts[@]}; _node++)); do
+        _name=${_hosts[_node]}
+        [[ ,${_listed:-$_name}, != *,"$_name",* || ,$_excluded, == *,"$_name",* ]] || _allowed+=("$_node")
+    done
+    [[ $_nodes || ! $_tasks || ! $_each ]] || _nodes=$(((_tasks + _each - 1) / _each))
+    : "${_nodes:=${#_allowed[@]}}"
+    ((_nodes && _nodes <= ${#_allowed[@]})) || fail "Only allocated ${#_allowed[@]} nodes asked for $_nodes"
+    if [[ ! $_tasks ]]; then
+        ((_nodes == ${#_hosts[@]})) || : "${_each:=$SLURM_NTASKS_PER_NODE}"
+        _tasks=$((_each ? _each * _nodes : ${SLURM_NTASKS:-$_nodes}))
+    fi
+    ((_nodes <= _tasks)) || _nodes=$_tasks
+    for ((_node = 0; _node < _nodes; _node++)); do _shares+=($(((_tasks + _nodes - 1 - _node) / _nodes))); done
+    [[ $_cpus ]] || _cpus=$((_shares[0] * ${SLURM_CPUS_PER_TASK:-1} > _available ? 1 : ${SLURM_CPUS_PER_TASK:-1}))
+    ((_shares[0] * _cpus <= _available && _shares[0] <= ${_each:-$_tasks})) ||
+        fail "Unable to create step for job $SLURM_JOB_ID: More processors requested than permitted"
+}
+
+describe_step() {
+    local _node _list='' _counts _larger=$((_tasks % _nodes))
+    for _node in "${_chosen[@]}"; do _list+=,${_hosts[_node]}; done
+    _counts="${_shares[-1]}(x$((_nodes - _larger)))"
+    ((!_larger)) || _counts="${_shares[0]}(x$_larger),$_counts"
+    export SLURM_{STEP_ID,STEPID}="$_step" SLURM_{NTASKS,NPROCS,STEP_NUM_TASKS}="$_tasks"
+    export SLURM_{NNODES,STEP_NUM_NODES}="$_nodes" SLURM_STEP_NODELIST=${_list#,}
+    export SLURM_STEP_TASKS_PER_NODE=${_counts//(x1)/}
+    [[ ! $MAGPIE_HOSTS ]] || export SLURM_LAUNCH_NODE_IPADDR=${MAGPIE_HOSTS%%,*}
+}
+
+run_step() {
+    local _tasks='' _each='' _cpus='' _gpus=${SLURM_GPUS_PER_TASK##*:} _available=$MAGPIE_SLURM_CPUS
+    local _nodes='' _listed='' _excluded='' _relative=0 _allowed=() _chosen _shares=()
+    local _output='' _error='' _input='' _label='' _overlap=$MAGPIE_SLURM_STEP _kills=0 _command _step _last
+    local _place _name _children=() _numbers='^([1-9][0-9]{0,5}:){4}([0-9]{1,4}:){2}$'
+    read_step_options "$@"
+    ((${#_command[@]})) || fail "No command given to execute."
+    [[ ${_tasks:-${SLURM_NTASKS:-1}}:${_each:-1}:${_nodes:-1}:${_cpus:-1}:${_gpus:-0}:$_relative: =~ $_numbers ]] ||
+        fail "Invalid number of tasks, nodes, CPUs or GPUs"
+    lay_out_step
+    if [[ $_overlap ]]; then reserve 0; else reserve "$_cpus"; fi
+    _last=$((_tasks - 1))
+    describe_step
+    for _name in "$_output" "$_error"; do
+        [[ ! $_name || $_name =~ $_own_file ]] || prepare "$(expand "$_name" "$_step" 0)"
+    done
+    for _place in "${!_chosen[@]}"; do
+        if ((_chosen[_place])); then _name=run_remote_tasks; else _name=run_tasks; fi
+        (trap - INT QUIT && $_name "$_place") <&0 &
+        _children+=($!)
+    done
+    for _name in "${_passed[@]}"; do trap "_interrupted=1; everywhere signal_steps $_name $_step" "$_name"; done
+    await_all "${_children[@]}"
 }
 
 # The job starts again in its container: it cannot reach the cluster to give its place up.
@@ -347,15 +453,25 @@ run_control() {
         requeue\ *) requeue "$2" ;;
         'show hostname' | 'show hostnames')
             [[ $3 != *[* ]] || fail "ranges of host names are not supported inside a job"
-            tr , '\n' <<<"${3:-$MAGPIE_NODE_NAME}"
+            tr , '\n' <<<"${3:-$SLURM_JOB_NODELIST}"
             ;;
         'show config') printf '%-23s = %s\n' ClusterName magpie MaxArraySize 100001 MinJobAge '300 sec' ;;
         *) fail "$_subject is not supported inside a job, which cannot reach the cluster" ;;
     esac
 }
 
-if [[ $MAGPIE_SLURM_PROGRAM ]]; then
+if [[ $0 == slurmd ]]; then
+    serve_node "$1"
+elif [[ $MAGPIE_SLURM_PROGRAM ]]; then
     run_job "$@"
+elif [[ $1 == --on-node ]]; then
+    eval "$2"
+elif [[ ${0##*/} == magpie-rsh ]]; then
+    _line=${*:2}
+    on_node "$1" "exec /bin/sh -c ${_line@Q}"
+elif ((_here)) && [[ ${0##*/} == srun || $1 == requeue ]]; then
+    # The first node keeps the job's steps.
+    on_node 0 "exec ${0@Q} ${*@Q}"
 elif [[ ${0##*/} == srun ]]; then
     run_step "$@"
 elif [[ ${0##*/} == scontrol ]]; then

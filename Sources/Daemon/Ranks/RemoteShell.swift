@@ -130,7 +130,8 @@ struct RemoteShell: Sendable {
             do {
                 let answer = try await ask(command, in: call)
                 guard case .refused(.overloaded, _) = answer else { return answer }
-            } catch let refusal as Refusal where [.unavailable, .overloaded].contains(refusal.code) {
+            } catch let refusal as Refusal where [.unavailable, .overloaded].contains(refusal.code)
+            {
                 // A node that stays silent loses its lease, which ends the attempt.
             }
             try await channel.writeAndFlush(RemoteShellFrames.probe)

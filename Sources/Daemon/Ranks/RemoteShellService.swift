@@ -78,7 +78,8 @@ final class RemoteShellService: Sendable {
         Task {
             try? await stream.executeThenClose { input, _ in
                 guard !isAdmitted else { return try await shell.serve(input, on: channel) }
-                let reason = "this rank runs \(connectionsMax) commands already; start fewer at once"
+                let reason =
+                    "this rank runs \(connectionsMax) commands already; start fewer at once"
                 try await channel.writeAndFlush(RemoteShellFrames.failure(reason))
             }
             connections.count.subtract(1, ordering: .relaxed)

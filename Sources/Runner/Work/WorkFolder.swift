@@ -89,7 +89,9 @@ struct WorkFolder: Sendable {
                 utimensat(AT_FDCWD, path, [input.st_atim, input.st_mtim], 0)
             }
         }
-        if let spec = plan.spec.checkpoint, plan.spec.owningTask == nil, let target = plan.work?.target {
+        if let spec = plan.spec.checkpoint, plan.spec.owningTask == nil,
+            let target = plan.work?.target
+        {
             try CheckpointFolder.record(spec, in: self, mountPoint: Files.path(target))
         }
         let record = mountPoints.map { $0.joined(separator: "/") + "\0" }.joined()

@@ -130,19 +130,28 @@ struct Job: Sendable {
     }
     var user: String { task.submitter ?? "nobody" }
     var partition: String { task[.partition] ?? Partition.defaultName }
-    var cpus: Int {
+    var nodeCount: Int { max(1, task.ranks?.count ?? 1) }
+    var cpus: Int { cpusPerNode * nodeCount }
+    var cpusPerNode: Int {
         task[.cpus].flatMap { UInt16($0) }.map(Int.init) ?? Int((task.spec?.cpus ?? 1).rounded(.up))
     }
     var memory: String? { task[.memory].flatMap { Int($0) }.map(SlurmText.size) }
     /// As in `cpu=2,mem=4G,node=1`.
     var resources: String {
+        func total(_ label: JobLabel) -> Int? {
+            task[label].flatMap { UInt32($0) }.map { Int($0) * nodeCount }
+        }
         let parts = [
-            "cpu=\(cpus)", task[.gpus].map { "gres/gpu=\($0)" }, memory.map { "mem=\($0)" },
-            "node=1",
+            "cpu=\(cpus)", total(.gpus).map { "gres/gpu=\($0)" },
+            total(.memory).map { "mem=\(SlurmText.size($0))" }, "node=\(nodeCount)",
         ]
         return parts.compactMap { $0 }.joined(separator: ",")
     }
+    /// The node that runs the script.
     var node: String? { state == .pending ? nil : run?.node }
+    var nodes: [String] { node.map { run?.ranks?.compactMap(\.node) ?? [$0] } ?? [] }
+    /// As in `node[1-3]`.
+    var nodeList: String? { nodes.count > 1 ? SlurmText.hostList(nodes) : node }
 
     var submitted: WallTime? { WallTime(api: task.submitted) }
     var started: WallTime? { state == .pending ? nil : WallTime(api: run?.started) }

@@ -77,7 +77,9 @@ struct JobList: Sendable {
         for task in tasks {
             all += try await jobs(of: task, in: filter.states, only: filter.members(of: task))
         }
-        return all.filter { filter.nodes.isEmpty || filter.nodes.contains($0.node ?? "") }
+        return all.filter {
+            filter.nodes.isEmpty || $0.nodes.contains(where: filter.nodes.contains)
+        }
     }
 
     /// The tasks with the reasons for their waits, which a list lacks.

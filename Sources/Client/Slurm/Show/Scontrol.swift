@@ -82,9 +82,9 @@ struct Scontrol: SlurmProgram {
             "SubmitTime=\(SlurmText.time(job.submitted))",
             "StartTime=\(SlurmText.time(job.started)) EndTime=\(SlurmText.time(job.expectedEnd)) "
                 + "Deadline=N/A",
-            "Partition=\(job.partition)", "NodeList=\(job.node ?? "")",
+            "Partition=\(job.partition)", "NodeList=\(job.nodeList ?? "")",
             job.node.map { "BatchHost=\($0)" },
-            "NumNodes=1 NumCPUs=\(job.cpus) NumTasks=\(task[.tasks] ?? "1")",
+            "NumNodes=\(job.nodeCount) NumCPUs=\(job.cpus) NumTasks=\(task[.tasks] ?? "1")",
             "TRES=\(job.resources)", "Command=\(task[.script] ?? "(null)")",
             task[.folder].map { "WorkDir=\($0)" }, task[.comment].map { "Comment=\($0)" },
             (task[.error] ?? task[.output]).map { "StdErr=\(file($0, of: job))" },
@@ -135,7 +135,8 @@ struct Scontrol: SlurmProgram {
             write([
                 "PartitionName=\(partition.name)",
                 "Default=\(partition.label == nil ? "YES" : "NO")",
-                "DefaultTime=NONE", "MaxNodes=1 MaxTime=UNLIMITED MaxCPUsPerNode=UNLIMITED",
+                "DefaultTime=NONE",
+                "MaxNodes=\(RankSpec.counts.upperBound) MaxTime=UNLIMITED MaxCPUsPerNode=UNLIMITED",
                 "Nodes=\(SlurmText.hostList(partition.nodes.map(\.name)))",
                 "State=UP TotalCPUs=\(cpus) TotalNodes=\(partition.nodes.count)",
                 "DefMemPerNode=UNLIMITED MaxMemPerNode=UNLIMITED",

@@ -35,18 +35,18 @@ struct Squeue: SlurmProgram {
             job.limitSeconds.map { SlurmText.duration($0 - job.elapsedSeconds, isShort: true) }
                 ?? "UNLIMITED"
         },
-        .init("D", "NumNodes", "NODES") { _ in "1" },
+        .init("D", "NumNodes", "NODES") { "\($0.nodeCount)" },
         .init("C", "NumCPUs", "CPUS") { "\($0.cpus)" },
-        .init("c", "MinCpus", "MIN_CPUS") { "\($0.cpus)" },
+        .init("c", "MinCpus", "MIN_CPUS") { "\($0.cpusPerNode)" },
         .init("m", "MinMemory", "MIN_MEMORY") { $0.memory ?? "0" },
         .init("b", "tres-per-node", "TRES_PER_NODE") {
             $0.task[.gpus].map { "gres:gpu:\($0)" } ?? "N/A"
         },
-        .init("N", "NodeList", "NODELIST") { $0.node ?? "" },
+        .init("N", "NodeList", "NODELIST") { $0.nodeList ?? "" },
         .init("B", "BatchHost", "EXEC_HOST") { $0.node ?? "n/a" },
         .init("Y", "SchedNodes", "SCHEDNODES") { _ in "(null)" },
         .init("R", "ReasonList", "NODELIST(REASON)") {
-            [.running, .completed, .canceled].contains($0.state) ? $0.node ?? "" : "(\($0.why))"
+            [.running, .completed, .canceled].contains($0.state) ? $0.nodeList ?? "" : "(\($0.why))"
         },
         .init("r", "Reason", "REASON") { $0.why },
         .init("V", "SubmitTime", "SUBMIT_TIME") { SlurmText.time($0.submitted) },

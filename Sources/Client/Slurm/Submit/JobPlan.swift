@@ -28,6 +28,8 @@ struct JobPlan {
 
     let name: String
     let partition: String
+    let nodeCount: Int
+    /// On each node.
     let cpus: Int
     private var options: [String] = []
     private var variables: [String: String]
@@ -39,12 +41,15 @@ struct JobPlan {
     private static let requeuesMax = 1_000
 
     init(_ arguments: SlurmArguments, _ work: Work, name: String, from origin: Origin) throws {
-        var resources = try JobResources(arguments)
-        var placement = try JobPlacement(arguments, gpuType: resources.gpuType, among: origin.nodes)
+        let shape = try JobShape(arguments)
+        var placement = try JobPlacement(
+            arguments, gpuType: shape.smallest.gpuType, among: origin.nodes)
         for folder in origin.folder.shared {
             try placement.require(SharedFolder.label(for: folder), for: "--shared-dir \(folder)")
         }
-        try resources.fit(to: placement.nodes)
+        let resources = try shape.resources(
+            on: placement.nodes, maySpread: origin.access.hostNetwork == true)
+        nodeCount = resources.nodeCount
         (self.name, partition, cpus) = (name, placement.partition, resources.cpus)
         variables =
             JobEnvironment(
@@ -54,6 +59,12 @@ struct JobPlan {
         options += placement.labels.map { "--constraint=\($0)" }
         options += ["--hostname=\(ContainerOptions.nodeHostname)", "--grace=30s"]
         if origin.access.hostNetwork == true { options.append("--network=host") }
+        if nodeCount > 1 {
+            options += ["--nodes=\(nodeCount)", "--launcher"]
+            // A rank's default is one thread for each process.
+            let threads = cpus / resources.tasks.share(among: nodeCount)
+            variables.merge(["OMP_NUM_THREADS": "\(threads)"]) { own, _ in own }
+        }
         variables.merge(resources.variables) { $1 }
         describe(resources, arguments, origin)
         try readTimes(arguments, work)
@@ -89,7 +100,7 @@ struct JobPlan {
         let settings: [String: String?] = [
             "CLUSTER_NAME": "magpie", "JOB_NAME": name, "JOB_PARTITION": partition,
             "JOB_USER": origin.access.name, "JOB_ACCOUNT": arguments["account"],
-            "JOB_DEPENDENCY": arguments["dependency"], "JOB_NUM_NODES": "1", "NNODES": "1",
+            "JOB_DEPENDENCY": arguments["dependency"],
             "NODEID": "0", "PROCID": "0", "LOCALID": "0", "GTIDS": "0", "SUBMIT_DIR": folder,
             "SUBMIT_HOST": origin.host,
         ]
@@ -191,7 +202,7 @@ struct JobPlan {
         for name in ["output", "error", "input"] {
             files[name] = try arguments[name].map { try folder.place(of: $0, for: name) }
         }
-        variables["MAGPIE_SLURM_PROGRAM"] = SlurmJobProgram.text()
+        variables["MAGPIE_SLURM_PROGRAM"] = SlurmJobProgram.text(hasSeveralNodes: nodeCount > 1)
         command = ["/bin/bash", "-pc", #"eval "$MAGPIE_SLURM_PROGRAM""#, "slurmstepd"]
         switch work {
         case .script(let script, let words, let path):

@@ -1,10 +1,12 @@
 import ControlAPI
 
-/// The CPUs, memory and devices that a job's options add up to, on its one node.
+/// The CPUs, memory and devices that a job's options add up to, on each of its nodes.
 struct JobResources {
+    let nodeCount: Int
+    /// On all nodes together.
     let tasks: Int
     private(set) var cpus: Int
-    /// In MiB; `nil` to share the node's unreserved memory, and 0 until `fit` for all of it.
+    /// In MiB; `nil` to share the node's unreserved memory, and 0 until `fitted` for all of it.
     private(set) var memory: Int?
     let gpus: Int
     /// The model of GPU that is asked for.
@@ -16,38 +18,29 @@ struct JobResources {
     private var given: [String: String] = [:]
 
     /// The largest count of anything.
-    private static let countMax = 1 << 14
+    fileprivate static let countMax = 1 << 14
 
-    init(_ arguments: SlurmArguments) throws {
-        func count(_ name: String) throws -> Int? {
-            try arguments[name].map { try Self.count($0, of: name) }
-        }
-        if let nodes = arguments["nodes"],
-            try Self.count(nodes.fields(separatedBy: "-").first ?? "", of: "nodes") > 1
-        {
-            throw ClientFailure("--nodes \(nodes) is not supported: a job runs on one node")
-        }
+    init(_ arguments: SlurmArguments, nodeCount: Int) throws {
+        self.nodeCount = nodeCount
+        let count = arguments.count
         let generic = try (arguments["gres"] ?? "").fields(separatedBy: ",")
             .filter { !$0.isEmpty && $0.lowercased() != "none" }.map(Self.generic)
         let flag = arguments.last(of: "gpus", "gpus-per-node", "gpus-per-task")
         let gpu =
             try flag.map { try Self.generic("gpu:\($0.value)") }
             ?? generic.first { $0.name == "gpu" }
-        let perNode = try count("ntasks-per-node") ?? count("tasks-per-node")
-        let byGPUs = try count("ntasks-per-gpu").map { $0 * max(1, gpu?.count ?? 1) }
-        let named = try count("ntasks") ?? perNode ?? byGPUs
-        tasks = named ?? 1
-        if let perNode, tasks > perNode {
-            throw ClientFailure(
-                "--ntasks \(tasks) with --ntasks-per-node \(perNode) is not supported: a job runs "
-                    + "on one node")
-        }
-        gpus = (gpu?.count ?? 0) * (flag?.name == "gpus-per-task" ? tasks : 1)
+        let perNode = try arguments.tasksPerNode
+        let gpuCount = (gpu?.count ?? 0).share(among: flag?.name == "gpus" ? nodeCount : 1)
+        let byGPUs = try count("ntasks-per-gpu").map { $0 * max(1, gpuCount) }
+        let named = try count("ntasks") ?? (perNode ?? byGPUs).map { $0 * nodeCount }
+        tasks = named ?? nodeCount
+        let share = tasks.share(among: nodeCount)
+        gpus = gpuCount * (flag?.name == "gpus-per-task" ? share : 1)
         (gpuType, isExclusive) = (gpu?.type, arguments.has("exclusive"))
         counts = generic.filter { $0.name != "gpu" }.map { ($0.name, $0.count) }
         let perTask = try count("cpus-per-task")
         cpus = try max(
-            tasks * (perTask ?? 1), gpus * (count("cpus-per-gpu") ?? 0), count("mincpus") ?? 1)
+            share * (perTask ?? 1), gpus * (count("cpus-per-gpu") ?? 0), count("mincpus") ?? 1)
         given["NTASKS"] = named?.description
         given["NPROCS"] = named?.description
         given["NTASKS_PER_NODE"] = perNode?.description
@@ -57,26 +50,34 @@ struct JobResources {
         try readMemory(arguments)
     }
 
-    /// Checks that one of the nodes is large enough, and takes the largest for "all of a node".
-    mutating func fit(to nodes: [NodeView]) throws {
+    /// Checks that enough nodes are large enough, and takes the largest for "all of a node".
+    func fitted(to nodes: [NodeView]) throws -> JobResources {
         let fitting = nodes.filter { node in
             node.wholeCPUs >= cpus && node.mebibytes >= memory ?? 0
                 && (counts + [("gpu", gpus)]).allSatisfy {
                     Int(node.resources?[$0.name]?.total ?? 0) >= $0.count
                 }
         }
-        guard let largest = fitting.max(by: { ($0.cpus, $0.memory) < ($1.cpus, $1.memory) }) else {
+        let largest = fitting.sorted { ($0.cpus, $0.memory) > ($1.cpus, $1.memory) }.prefix(
+            nodeCount)
+        guard largest.count == nodeCount else {
+            let few =
+                nodeCount == 1
+                ? "no node of the partition has"
+                : "fewer than \(nodeCount) nodes of the partition have"
             let parts =
                 ["cpu=\(cpus)"] + (memory.map { ["mem=\($0)M"] } ?? [])
                 + (counts + [("gpu", gpus)]).filter { $0.count > 0 }.map {
                     "\($0.name)=\($0.count)"
                 }
             throw ClientFailure(
-                "Requested node configuration is not available: no node of the partition has "
+                "Requested node configuration is not available: \(few) "
                     + "\(parts.joined(separator: ",")); see: sinfo -N -o '%N %c %m %G'")
         }
-        if isExclusive { cpus = largest.wholeCPUs }
-        if memory == 0 { memory = largest.mebibytes }
+        var fitted = self
+        if isExclusive { fitted.cpus = largest.map(\.wholeCPUs).min() ?? cpus }
+        if memory == 0 { fitted.memory = largest.map(\.mebibytes).min() }
+        return fitted
     }
 
     /// The options of `client run` that reserve them.
@@ -89,10 +90,21 @@ struct JobResources {
     /// The `SLURM_*` variables that describe them.
     var variables: [String: String] {
         var all = given
-        for name in ["CPUS_ON_NODE", "JOB_CPUS_PER_NODE"] { all[name] = "\(cpus)" }
-        all["TASKS_PER_NODE"] = "\(tasks)"
+        for name in ["JOB_NUM_NODES", "NNODES"] { all[name] = "\(nodeCount)" }
+        all["CPUS_ON_NODE"] = "\(cpus)"
+        all["JOB_CPUS_PER_NODE"] = spread(cpus * nodeCount)
+        all["TASKS_PER_NODE"] = spread(tasks)
         if all["MEM_PER_NODE"] != nil { all["MEM_PER_NODE"] = memory?.description }
         return Dictionary(uniqueKeysWithValues: all.map { ("SLURM_\($0.key)", $0.value) })
+    }
+
+    /// Each node's share of a total, as in `3,2(x2)`.
+    private func spread(_ total: Int) -> String {
+        let (share, rest) = total.quotientAndRemainder(dividingBy: nodeCount)
+        let runs: [(share: Int, count: Int)] = [(share + 1, rest), (share, nodeCount - rest)]
+        return runs.filter { $0.count > 0 }
+            .map { $0.count == 1 ? "\($0.share)" : "\($0.share)(x\($0.count))" }.joined(
+                separator: ",")
     }
 
     private mutating func readMemory(_ arguments: SlurmArguments) throws {
@@ -111,15 +123,6 @@ struct JobResources {
         option.uppercased().fields(separatedBy: "-").joined(separator: "_")
     }
 
-    private static func count(_ text: String, of option: String) throws -> Int {
-        guard let count = Int(text), (1...countMax).contains(count) else {
-            throw ClientFailure(
-                slurmUsage:
-                    "Invalid numeric value \"\(text)\" for --\(option); use 1 to \(countMax)")
-        }
-        return count
-    }
-
     /// Reads `NAME[:TYPE][:COUNT]`.
     private static func generic(_ text: String) throws -> (name: String, type: String?, count: Int)
     {
@@ -134,5 +137,23 @@ struct JobResources {
                     + "gpu:TYPE:COUNT")
         }
         return (parts[0], parts.dropFirst().first, count ?? 1)
+    }
+}
+
+extension SlurmArguments {
+    var tasksPerNode: Int? {
+        get throws { try count("ntasks-per-node") ?? count("tasks-per-node") }
+    }
+
+    /// The value of an option that counts something.
+    func count(_ option: String) throws -> Int? {
+        guard let text = self[option] else { return nil }
+        let countMax = JobResources.countMax
+        guard let count = Int(text), (1...countMax).contains(count) else {
+            throw ClientFailure(
+                slurmUsage:
+                    "Invalid numeric value \"\(text)\" for --\(option); use 1 to \(countMax)")
+        }
+        return count
     }
 }

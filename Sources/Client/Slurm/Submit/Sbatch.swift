@@ -51,8 +51,8 @@ struct Sbatch: SlurmProgram {
         let spec = try job.run.spec()
         guard !arguments.has("test-only") else {
             return Output.error(
-                "sbatch: Job can start using \(job.plan.cpus) processors in partition "
-                    + job.plan.partition)
+                "sbatch: Job can start using \(job.plan.cpus * job.plan.nodeCount) processors in "
+                    + "partition \(job.plan.partition)")
         }
         var submission = try await job.run.prepare(spec, job.connection).submission
         let reply = try await submission.submit()

@@ -1,0 +1,72 @@
+import ControlAPI
+import Model
+
+/// On how many nodes a job's options let it run.
+struct JobShape {
+    private let arguments: SlurmArguments
+    private let counts: ClosedRange<Int>
+
+    init(_ arguments: SlurmArguments) throws {
+        self.arguments = arguments
+        let (tasks, perNode) = (try arguments.count("ntasks"), try arguments.tasksPerNode)
+        let listed = Set(try SlurmText.hosts(arguments["nodelist"] ?? "")).count
+        let named = try arguments["nodes"].map(Self.range) ?? (listed > 0 ? listed...listed : nil)
+        var (least, most) = (named?.lowerBound ?? 1, named?.upperBound ?? .max)
+        if let tasks {
+            guard tasks >= least else {
+                throw ClientFailure(
+                    "--ntasks \(tasks) would leave some of \(least) nodes idle; lower --nodes")
+            }
+            least = max(least, tasks.share(among: perNode ?? tasks))
+            guard least <= most else {
+                throw ClientFailure(
+                    "--ntasks \(tasks) with --ntasks-per-node \(perNode ?? 1) needs \(least) nodes; "
+                        + "raise --nodes")
+            }
+        }
+        guard least == 1 || !arguments.has("array") else {
+            throw ClientFailure(
+                "--array is not supported for a job on several nodes; submit one job for each member"
+            )
+        }
+        // More nodes help only to spread a given number of tasks.
+        most = arguments.has("array") ? 1 : min(most, tasks ?? least)
+        counts = least...most
+    }
+
+    /// The job's resources on as few nodes as its options allow.
+    var smallest: JobResources {
+        get throws { try JobResources(arguments, nodeCount: counts.lowerBound) }
+    }
+
+    /// Its resources on as few of these nodes as can hold it.
+    ///
+    /// Unless `maySpread`, a job that could have one node gets no more.
+    func resources(on nodes: [NodeView], maySpread: Bool) throws -> JobResources {
+        let tried = counts.prefix(maySpread || counts.lowerBound > 1 ? nodes.count : 1)
+        for count in tried {
+            if let found = try? JobResources(arguments, nodeCount: count).fitted(to: nodes) {
+                return found
+            }
+        }
+        return try smallest.fitted(to: nodes)
+    }
+
+    /// Reads `MIN[-MAX]`.
+    private static func range(_ text: String) throws -> ClosedRange<Int> {
+        let ends = text.fields(separatedBy: "-").map { Int($0) ?? 0 }
+        guard ends.count <= 2, let least = ends.first, let most = ends.last,
+            RankSpec.counts.contains(least), least <= most
+        else {
+            throw ClientFailure(
+                slurmUsage: "Invalid numeric value \"\(text)\" for --nodes; use 1 to "
+                    + "\(RankSpec.counts.upperBound), or a range such as 2-4")
+        }
+        return least...most
+    }
+}
+
+extension Int {
+    /// The largest of so many even shares.
+    func share(among count: Int) -> Int { (self + count - 1) / count }
+}
