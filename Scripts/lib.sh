@@ -16,7 +16,7 @@ MAGPIE_TEST_PACKAGES=(
     python3:python3 nodejs:node maven:mvn default-jre-headless:java runc:runc make:make git:git e2fsprogs
 )
 # The same, but these change /usr/include, so they must not be installed while a build runs.
-MAGPIE_TEST_COMPILERS=(g++:g++)
+MAGPIE_TEST_COMPILERS=(g++:g++ openmpi-bin libopenmpi-dev)
 [ "$(uname -m)" != x86_64 ] || MAGPIE_TEST_COMPILERS+=(gcc-multilib)
 
 # The programs that are installed on a node.

@@ -48,7 +48,7 @@ serve_node() {
     local _text _setting _others=()
     IFS= read -rd '' _text && eval "$_text" || exit
     mkdir -p "$1" || exit
-    { flock 9 && [[ -e $1/bin ]] || (MAGPIE_SLURM_DIR=$1 && install_commands); } 9>>"$1/count"
+    { flock 9; [[ -e $1/bin ]] || (MAGPIE_SLURM_DIR=$1 && install_commands); } 9>>"$1/count"
     cd -- "$_folder" || exit
     umask "$_mask"
     unset "${_gone[@]}" 2>/dev/null

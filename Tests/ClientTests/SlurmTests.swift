@@ -59,6 +59,16 @@ import Testing
         #expect(!spec.command.joined().contains("true"), "command lines are public")
     }
 
+    @Test(arguments: [
+        ("-N2 --ntasks-per-node=4", 2, 4, "4(x2)"), ("-N3 -n7", 3, 3, "3,2(x2)"),
+        ("-n4 --ntasks-per-node=2 -c3", 2, 6, "2(x2)"), ("-N 2-3 --exclusive", 2, 8, "1(x2)"),
+    ])
+    func `tasks are spread over nodes`(line: String, nodes: Int, cpus: Int, tasks: String) throws {
+        let spec = try spec(line)
+        #expect(spec.nodes == UInt32(nodes) && spec.launcher == true && spec.cpus == Double(cpus))
+        #expect(spec.environment?.contains("SLURM_TASKS_PER_NODE=\(tasks)") == true)
+    }
+
     @Test func `elsewhere the folder is sent, and paths in it follow`() throws {
         let spec = try spec("-o /usr/lib/logs/%j.out", shared: [])
         #expect(spec.files != nil && spec.volumes == nil)
@@ -88,11 +98,12 @@ import Testing
     }
 
     @Test(arguments: [
-        ("--nodes=2", "--nodes 2"), ("-N 2-4", "--nodes 2-4"), ("--uid 0", "--uid"),
+        ("--nodes=4", "fewer than 4 nodes"), ("-N 3-2", "--nodes"), ("--uid 0", "--uid"),
+        ("-N2 -n1", "idle"), ("-N2 -a 1-2", "--array"), ("-N3 -c5", "cpu=5"),
         ("-H", "--hold"), ("--bogus", "--bogus"), ("--me 1", "ambiguous"), ("-t", "--time"),
         ("-t 1.5", "--time"), ("--mem 1.5G", "--mem"), ("--mem 99T", "not available"),
         ("-c 0", "--cpus-per-task"), ("-p none", "invalid partition"), ("-C a|b", "--constraint"),
-        ("-n4 --ntasks-per-node=2", "one node"), ("-w n[1-2]", "--nodelist"),
+        ("-N1 -n4 --ntasks-per-node=2", "needs 2 nodes"), ("-w n[1-2]", "--nodelist"),
         ("-x n2", "--exclude"),
         ("--gres gpu:h100:1", "gpu=h100"), ("-a 0-100001", "100001 members"),
         ("--signal=SEGV", "--signal"), ("-o /etc/x", "--output"), ("--begin x", "--begin"),

@@ -1,0 +1,78 @@
+import Foundation
+import Testing
+
+/// What programs find in the ranks of a task; the command lines are in `Tests/Ranks/checks`.
+@Suite(
+    .serialized, .timeLimit(.minutes(6)),
+    .enabled(if: TestCluster.canRunContainers, "network namespaces need root"))
+struct LauncherTests {
+    private let folder = FileManager.default.temporaryDirectory
+        .appendingPathComponent("magpie-ranks-\(UUID().uuidString.prefix(8))")
+
+    private static let checks = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
+        .deletingLastPathComponent().appendingPathComponent("Ranks/checks").path
+
+    @Test func `a launcher reaches its own ranks and no other host, also after a restart`()
+        async throws
+    {
+        try await run { cluster in
+            try await check(cluster, "variables")
+            try await check(cluster, "checkpoint")
+            try await check(cluster, "helper", "--user", "nobody")
+            try await check(cluster, "before_restart")
+            for node in cluster.nodes {
+                await node.stop()
+                try await node.start(["start"])
+            }
+            try await check(cluster, "after_restart")
+        }
+    }
+
+    @Test(
+        .enabled(
+            if: FileManager.default.fileExists(atPath: "/usr/bin/mpicc.openmpi"),
+            "needs openmpi-bin and libopenmpi-dev"))
+    func `mpirun and srun start processes on all nodes`() async throws {
+        try await run { cluster in
+            try await check(cluster, "mpi")
+            try await check(cluster, "slurm")
+        }
+    }
+
+    @Test(.enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
+    func `the helper works on rootless nodes`() async throws {
+        try await run(count: 2, isRootless: true) { try await check($0, "helper") }
+    }
+
+    private func run(
+        count: Int = 3, isRootless: Bool = false, _ body: (TestCluster) async throws -> Void
+    ) async throws {
+        let shared = folder.appendingPathComponent("shared")
+        try FileManager.default.createDirectory(at: shared, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(at: folder) }
+        let user = isRootless ? try TestUser(.alone, in: folder) : nil
+        // The longer leases outlast a restart on a loaded machine.
+        let options = [
+            "--allow-host-network", "--shared-dir", shared.path, "--cpus", "4", "--profile", "lan",
+        ]
+        let network = try await TestNetwork.make(of: count)
+        do {
+            try await TestCluster.run(
+                of: count, options: options, network: network, user: user, body)
+        } catch {
+            await network.remove()
+            throw error
+        }
+        await network.remove()
+    }
+
+    private func check(_ cluster: TestCluster, _ words: String...) async throws {
+        var environment = cluster.nodes[0].environment
+        environment["PATH"] = "\(Program.folder.path):/usr/bin:/bin"
+        environment["XDG_CACHE_HOME"] = "\(folder.path)/cache"
+        let result = try await Program.run(
+            "/usr/bin/env", ["-C", "\(folder.path)/shared", Self.checks] + words,
+            environment: environment)
+        try #require(result.code == 0, "\(words): \(result.output)\(result.errors)")
+    }
+}
