@@ -9,8 +9,7 @@ struct LauncherTests {
     private let folder = FileManager.default.temporaryDirectory
         .appendingPathComponent("magpie-ranks-\(UUID().uuidString.prefix(8))")
 
-    private static let checks = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .deletingLastPathComponent().appendingPathComponent("Ranks/checks").path
+    private static let checks = Checkout.path("Tests/Ranks/checks")
 
     @Test func `a launcher reaches its own ranks and no other host, also after a restart`()
         async throws
