@@ -19,7 +19,7 @@ struct RemoteShell: Sendable {
     private static let startWait: Duration = .seconds(2)
 
     /// Serves one connection until its command has ended, or the helper is gone.
-    func serve(_ input: Input, on channel: any Channel) async throws {
+    func serve(_ input: Input, on channel: any NIOCore.Channel) async throws {
         var (parts, pending) = (input.makeAsyncIterator(), ByteBuffer())
         let call: Call
         do {
@@ -65,7 +65,7 @@ struct RemoteShell: Sendable {
             "the command must be UTF-8 of at most \(sizeBytesMax >> 10) KiB; pipe it to sh instead")
     }
 
-    private func open(_ program: ExecProgram, on host: String, for channel: any Channel)
+    private func open(_ program: ExecProgram, on host: String, for channel: any NIOCore.Channel)
         async throws -> Call
     {
         guard let rank = hosts.rank(named: host) else {
@@ -95,7 +95,7 @@ struct RemoteShell: Sendable {
         }
     }
 
-    private func passOutput(of call: Call, to channel: any Channel) async {
+    private func passOutput(of call: Call, to channel: any NIOCore.Channel) async {
         try? await ExecController.passOutput(
             as: RemoteShellFrames.frames, ask: { try await ask($0, in: call) },
             write: { try await channel.writeAndFlush($0) })
@@ -104,7 +104,9 @@ struct RemoteShell: Sendable {
     }
 
     /// Passes a part of the input on; returns the place after it.
-    private func pass(_ part: ByteBuffer, at start: UInt64, to call: Call, for channel: any Channel)
+    private func pass(
+        _ part: ByteBuffer, at start: UInt64, to call: Call, for channel: any NIOCore.Channel
+    )
         async throws -> UInt64
     {
         var place = start
@@ -123,7 +125,9 @@ struct RemoteShell: Sendable {
     }
 
     /// Repeats a command while a node is busy or silent, for as long as the helper waits.
-    private func insist(_ command: ExecSessionCommand, in call: Call, for channel: any Channel)
+    private func insist(
+        _ command: ExecSessionCommand, in call: Call, for channel: any NIOCore.Channel
+    )
         async throws -> ExecSessionReply
     {
         while true {

@@ -22,7 +22,7 @@ final class RemoteShellService: Sendable {
     private let driver: NodeDriver
     /// Keeps the disk off the core's event loop.
     private let queue = DispatchQueue(label: "magpie.rsh")
-    private let listeners = Mutex<[ContainerID: any Channel]>([:])
+    private let listeners = Mutex<[ContainerID: any NIOCore.Channel]>([:])
 
     /// Serves the containers that an earlier daemon has left.
     init(runner: ContainerRunner, driver: NodeDriver) {
@@ -69,7 +69,7 @@ final class RemoteShellService: Sendable {
     }
 
     private static func accept(
-        _ channel: any Channel, for shell: RemoteShell, among connections: Connections
+        _ channel: any NIOCore.Channel, for shell: RemoteShell, among connections: Connections
     ) throws {
         let stream = try NIOAsyncChannel<ByteBuffer, ByteBuffer>(
             wrappingChannelSynchronously: channel)

@@ -143,7 +143,7 @@ struct Job: Sendable {
         }
         let parts = [
             "cpu=\(cpus)", total(.gpus).map { "gres/gpu=\($0)" },
-            total(.memory).map { "mem=\(SlurmText.size($0))" }, "node=\(nodeCount)",
+            total(.memory).map { "mem=\(SlurmText.size(mebibytes: $0))" }, "node=\(nodeCount)",
         ]
         return parts.compactMap { $0 }.joined(separator: ",")
     }
