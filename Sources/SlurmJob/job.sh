@@ -337,7 +337,7 @@ run_task() {
         [[ $_label ]] || start_task "$1"
         set -o pipefail
         trap : TERM
-        { start_task "$1" 2>&1 >&3 3>&- | label "$1" >&2; } 3>&1 | label "$1"
+        { trap : TERM && start_task "$1" 2>&1 >&3 3>&- | label "$1" >&2; } 3>&1 | label "$1"
     ) 2>&7 7>&-
     _code=$?
     ((_code)) || return 0

@@ -39,7 +39,8 @@ on_node() {
         "$MAGPIE_RSH" "$1" 'exec /bin/bash -pc '\''eval "$MAGPIE_SLURM_PROGRAM"'\'' slurmd' "${MAGPIE_SLURM_DIR@Q}"
     } < <(describe_shell "$2" && exec cat 2>/dev/null)
     _code=$?
-    kill -s KILL $_feeder 2>/dev/null
+    # If it ended long ago, another process may have its ID.
+    ! grep -qsx "PPid:.$BASHPID" /proc/$_feeder/status || kill -s KILL $_feeder 2>/dev/null
     return $_code
 }
 

@@ -18,6 +18,7 @@ struct LauncherTests {
             try await check(cluster, "variables")
             try await check(cluster, "checkpoint")
             try await check(cluster, "helper", "--user", "nobody")
+            try await check(cluster, "crowd")
             try await check(cluster, "before_restart")
             for node in cluster.nodes {
                 await node.stop()
