@@ -81,8 +81,9 @@ struct RankCopy {
                 return files.causes[rank] = nil
             } catch let error as ServerError {
                 guard files.causes[rank] == nil else { return }
+                let wait = error.code == "not_found" ? 0 : 1
                 let now = try await api.connection.ask(
-                    .GET, "\(APIPaths.task(task.id))?wait=1", as: TaskView.self)
+                    .GET, "\(APIPaths.task(task.id))?wait=\(wait)", as: TaskView.self)
                 if now.token == task.token,
                     now.ranks?.first(where: { $0.rank == rank })?.mayRun == false
                 {
@@ -90,6 +91,8 @@ struct RankCopy {
                     files.trees[rank] = stored.trees[rank]
                     return files.causes[rank] = stored.causes[rank]
                 }
+                // The path may be another rank's.
+                if error.code == "not_found", !path.isEmpty { return }
                 guard ["unavailable", "conflict", "overloaded"].contains(error.code),
                     ContinuousClock.now - begin < TaskTree.endingMax
                 else { return files.causes[rank] = error.message }
