@@ -12,7 +12,7 @@ extension NodeDriver {
         switch question {
         case .signal(let id, _), .stats(let id), .openCall(let id, _), .snapshot(let id, _),
             .readLog(let id, _, _, _):
-            throw try await renaming(id, in: refusal)
+            throw try await naming(id, in: refusal)
         default: throw refusal
         }
     }

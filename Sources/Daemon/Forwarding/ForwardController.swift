@@ -38,7 +38,7 @@ struct ForwardController: Sendable {
         let target: ForwardTarget
         switch try await driver.read({ $0.forwardTarget(of: task) }) {
         case .success(let found): target = found
-        case .failure(let refusal): throw try await driver.renaming(task, in: refusal)
+        case .failure(let refusal): throw try await driver.naming(task, in: refusal)
         }
         let client = context.connection
         do {

@@ -22,13 +22,11 @@ extension NodeDriver {
         return part.map { "rank \($0.number) of task \($0.task)" } ?? "task \(id)"
     }
 
-    /// A refusal about a record, with that name in place of a rank's ID.
-    func renaming(_ id: TaskID, in refusal: Refusal) async throws -> Refusal {
+    /// A refusal about a record, after that name if it is a rank.
+    func naming(_ id: TaskID, in refusal: Refusal) async throws -> Refusal {
         let name = try await name(of: id)
         guard name != "task \(id)" else { return refusal }
-        return Refusal(
-            refusal.code,
-            refusal.message.replacing("task \(id)", with: name).replacing("\(id)", with: name))
+        return Refusal(refusal.code, "\(name): \(refusal.message)")
     }
 }
 
