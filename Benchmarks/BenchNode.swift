@@ -18,23 +18,24 @@ struct BenchNode: Sendable {
         return FilePath(own.deletingLastPathComponent().appendingPathComponent(program).path)
     }
 
-    /// Runs `body` on a cluster in which every node votes, and ends the daemons whatever comes.
+    /// Runs `body` on a cluster that has all its voters, and ends the daemons whatever comes.
     ///
     /// `daemon` is another version's program; the default is the one beside this program.
     static func withCluster<Result>(
         of count: Int, in folder: String, daemon: FilePath = path("daemon"),
-        _ body: ([BenchNode]) async throws -> Result
+        options: [String] = [], _ body: ([BenchNode]) async throws -> Result
     ) async throws -> Result {
         var nodes: [BenchNode] = []
         do {
-            let first = try await start(1, in: folder, daemon: daemon, ["start"])
+            let first = try await start(1, in: folder, daemon: daemon, ["start"] + options)
             nodes.append(first)
             let token = try await Program.run("daemon", ["token", "--data-dir", first.directory])
-            let join = ["join", first.address, "--token", token.trimmed]
+            let join = ["join", first.address, "--token", token.trimmed] + options
             while nodes.count < count {
                 nodes.append(try await start(nodes.count + 1, in: folder, daemon: daemon, join))
             }
-            while try await first.voterCount() < count {
+            // The number of voters is odd.
+            while try await first.voterCount() < (count - 1) | 1 {
                 try await Task.sleep(for: .milliseconds(100))
             }
             let result = try await body(nodes)

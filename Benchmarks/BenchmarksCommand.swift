@@ -10,7 +10,7 @@ struct BenchmarksCommand: AsyncParsableCommand {
             ContainersBenchmark.self,
             CoreBenchmark.self, FilesBenchmark.self, IdleBenchmark.self, InputsBenchmark.self,
             MembershipBenchmark.self,
-            QueueBenchmark.self, StreamsBenchmark.self, TableBenchmark.self,
+            QueueBenchmark.self, RanksBenchmark.self, StreamsBenchmark.self, TableBenchmark.self,
         ])
 }
 
