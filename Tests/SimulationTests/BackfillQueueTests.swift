@@ -10,9 +10,10 @@ import Testing
         var runs: Int64
         var timeout: Int64?
         var user = 0
+        var nodes = 1
     }
 
-    /// When each job starts on nodes of four cores, in seconds; user 2 has a higher priority.
+    /// When each job, or each of its ranks, starts on nodes of four cores, in seconds; user 2 has a higher priority.
     private func starts(
         _ jobs: [Job], nodes: Int = 1, _ change: (inout BackfillQueue.Rules) -> Void = { _ in }
     ) -> [Int64] {
@@ -28,6 +29,7 @@ import Testing
                 demand: Resources(cpuMillis: job.cores * 1_000, memoryBytes: 0),
                 services: services[number...number], user: job.user)
             planned.timeout = job.timeout.map { $0 * second }
+            planned.nodeCount = job.nodes
             return planned
         }
         var rules = BackfillQueue.Rules()
@@ -109,6 +111,50 @@ import Testing
             Job(at: 2, cores: 4, runs: 5),
         ]
         #expect(starts(jobs, nodes: 2) { $0.packs = packs } == [0, 1, start])
+    }
+
+    @Test func `ranks start together on different nodes, although one has room for both`() {
+        let jobs = [Job(at: 0, cores: 4, runs: 50), Job(at: 1, cores: 1, runs: 10, nodes: 2)]
+        #expect(starts(jobs, nodes: 2) == [0, 50, 50])
+    }
+
+    @Test(arguments: [(100, 98, 2), (100, 99, 110), (nil, 5, 110)] as [(Int64?, Int64, Int64)])
+    func `a free node is backfilled until the last rank is promised room`(
+        promise: Int64?, timeout: Int64, start: Int64
+    ) {
+        let jobs = [
+            Job(at: 0, cores: 4, runs: 100, timeout: promise),
+            Job(at: 1, cores: 4, runs: 10, timeout: 10, nodes: 2),
+            Job(at: 2, cores: 1, runs: 5, timeout: timeout),
+        ]
+        #expect(starts(jobs, nodes: 2) == [0, 100, 100, start])
+    }
+
+    @Test func `spare room is what a node has when all ranks can start`() {
+        let jobs = [
+            Job(at: 0, cores: 4, runs: 100, timeout: 100),
+            Job(at: 0, cores: 2, runs: 50, timeout: 50),
+            Job(at: 1, cores: 2, runs: 10, timeout: 10, nodes: 2),
+            Job(at: 2, cores: 2, runs: 500), Job(at: 3, cores: 2, runs: 500),
+        ]
+        #expect(starts(jobs, nodes: 2) == [0, 0, 100, 100, 2, 100])
+    }
+
+    @Test func `a free node that the ranks will not need is not reserved`() {
+        let jobs = [
+            Job(at: 0, cores: 4, runs: 100, timeout: 100, nodes: 2),
+            Job(at: 1, cores: 4, runs: 10, timeout: 10, nodes: 2), Job(at: 2, cores: 4, runs: 500),
+        ]
+        #expect(starts(jobs, nodes: 3) == [0, 0, 100, 100, 2])
+    }
+
+    @Test func `nothing slips in between ranks that end together`() {
+        let jobs = [
+            Job(at: 0, cores: 4, runs: 20, timeout: 100, nodes: 2),
+            Job(at: 1, cores: 4, runs: 10, timeout: 10, nodes: 2),
+            Job(at: 2, cores: 1, runs: 5, timeout: 5),
+        ]
+        #expect(starts(jobs, nodes: 2) == [0, 0, 20, 20, 30])
     }
 
     @Test(arguments: [BackfillQueue.lookAheadMax - 1, BackfillQueue.lookAheadMax])

@@ -111,6 +111,20 @@ import Testing
         #expect(narrow.taskCount == 4 && narrow.notes.contains("1 left out: wider than a node"))
     }
 
+    @Test func `a wide job becomes ranks, if the cluster has enough nodes`() throws {
+        let text = [4, 6, 9].map { Self.line(at: 0, given: $0) }.joined()
+        var study = FairnessStudy(seed: 1, nodeCount: 2, taskCount: 1, load: 0.5)
+        try study.set("trace_wide", to: "ranks")
+        try study.load(trace: text)
+        #expect(Workload(study).tasks.map(\.nodeCount) == [1, 2])
+        #expect(Workload(study).tasks.map(\.demand.cpuMillis) == [4_000, 3_000])
+        #expect(
+            study.trace?.notes.dropFirst() == [
+                "1 left out: more nodes than the cluster has, or than a task may have",
+                "1 wider than a node: run as one task with equal ranks on several nodes",
+            ])
+    }
+
     @Test func `a part is taken by time or by count`() throws {
         let text = (0..<10).map { Self.line(at: 500 + $0 * 86_400, runs: 1 + $0) }.joined()
         let days = try trace(text, ["trace_from": "2d", "trace_for": "2d"])

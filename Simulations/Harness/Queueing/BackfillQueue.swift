@@ -5,17 +5,17 @@ import Model
 /// Tasks start in order. The first that fits nowhere gets a reservation on the worker where timeouts
 /// promise room soonest. A later task may use that worker only if its own timeout ends by then, or if
 /// the reserved task does not need its room. The queue knows timeouts, never run times, and stops no
-/// task.
+/// task. A task with several ranks starts on as many workers at once, and reserves as many.
 ///
 /// Source: Lifka, "The ANL/IBM SP Scheduling System" (1995), as given by Mu'alem and Feitelson (IEEE
-/// TPDS 2001). Their jobs take any processors of one machine; here a task must fit on one worker.
+/// TPDS 2001). Their jobs take any processors of one machine; here each rank must fit on one worker.
 package struct BackfillQueue: ReferenceScheduler {
     /// The choices that the algorithm leaves open.
     package struct Rules: Hashable, Sendable {
         /// Whether the user with the smallest dominant share goes first within a priority, and not
         /// the oldest task.
         package var isByShare = false
-        /// How many waiting tasks get a reservation, each on a worker of its own; EASY has one.
+        /// How many waiting tasks get a reservation, each on workers of its own; EASY has one.
         package var depth = 1
         /// Whether a task goes to the most loaded worker that has room, and not to the least loaded.
         package var packs = false
@@ -70,21 +70,26 @@ package struct BackfillQueue: ReferenceScheduler {
     private mutating func schedule(_ system: QueueingSystem) {
         var reservations: [Int: Reservation] = [:]
         var open = (0..<system.setting.workerCount).filter { system.free(at: $0).cpuMillis > 0 }
-        var passed = 0
+        var (passed, reserved) = (0, 0)
         while !open.isEmpty, passed < BackfillQueue.lookAheadMax, let line = nextLine(system) {
             let job = lines[line].jobs[lines[line].passed]
-            guard let worker = worker(for: job, among: open, reservations, system) else {
+            guard let chosen = workers(for: job, among: open, reservations, system) else {
                 lines[line].passed += 1
                 passed += 1
-                if reservations.count < rules.depth { reserve(for: job, &reservations, system) }
+                if reserved < rules.depth, reserve(for: job, &reservations, system) {
+                    reserved += 1
+                }
                 continue
             }
-            if let kept = reservations[worker], !endsInTime(job, for: kept, system) {
+            for worker in chosen {
+                guard let kept = reservations[worker], !endsInTime(job, for: kept, system) else {
+                    continue
+                }
                 reservations[worker]?.spare = kept.spare.left(after: system.demand(of: job))
             }
             lines[line].jobs.remove(at: lines[line].passed)
-            system.start(job, on: worker, lead: system.delay, trail: system.delay)
-            if system.free(at: worker).cpuMillis == 0 { open.removeAll { $0 == worker } }
+            system.start(job, on: chosen, lead: system.delay, trail: system.delay)
+            open.removeAll { system.free(at: $0).cpuMillis == 0 }
         }
         lines.removeAll { $0.jobs.isEmpty }
         for line in lines.indices { lines[line].passed = 0 }
@@ -102,20 +107,23 @@ package struct BackfillQueue: ReferenceScheduler {
         return first?.line
     }
 
-    /// The best worker on which a task can start without delaying a reservation.
-    private func worker(
+    /// The best workers on which a task can start without delaying a reservation, if there are enough.
+    private func workers(
         for job: Int, among open: [Int], _ reservations: [Int: Reservation],
         _ system: QueueingSystem
-    ) -> Int? {
-        func rank(_ worker: Int) -> (Double, Double) {
-            (-system.speed(of: worker), system.load(of: worker) * (rules.packs ? -1 : 1))
+    ) -> [Int]? {
+        func order(_ worker: Int) -> (Double, Double, Int) {
+            (-system.speed(of: worker), system.load(of: worker) * (rules.packs ? -1 : 1), worker)
         }
-        return open.filter { worker in
+        let usable = open.filter { worker in
             guard system.hasRoom(for: job, at: worker) else { return false }
             guard let kept = reservations[worker] else { return true }
             return endsInTime(job, for: kept, system)
                 || system.demand(of: job).fits(within: kept.spare)
-        }.min { rank($0) < rank($1) }
+        }
+        let count = system.nodeCount(of: job)
+        guard usable.count >= count else { return nil }
+        return Array(usable.sorted { order($0) < order($1) }.prefix(count))
     }
 
     private func endsInTime(_ job: Int, for kept: Reservation, _ system: QueueingSystem) -> Bool {
@@ -123,32 +131,44 @@ package struct BackfillQueue: ReferenceScheduler {
         return system.now + timeout <= start
     }
 
-    /// Reserves the worker with the earliest promise; without any promise, the least loaded.
+    /// Reserves the workers with the earliest promises; without any promise, the least loaded.
+    ///
+    /// - Returns: Whether enough workers were left to reserve.
     private func reserve(
         for job: Int, _ reservations: inout [Int: Reservation], _ system: QueueingSystem
-    ) {
-        var best: (worker: Int, kept: Reservation, key: (Int64, Double))?
+    ) -> Bool {
+        let (demand, count) = (system.demand(of: job), system.nodeCount(of: job))
+        var offers: [(start: Int64, load: Double, worker: Int)] = []
         for worker in 0..<system.setting.workerCount where reservations[worker] == nil {
-            guard let kept = reservation(of: system.demand(of: job), on: worker, system) else {
-                continue
-            }
-            let key = (kept.start ?? .max, system.load(of: worker))
-            if best.map({ key < $0.key }) ?? true { best = (worker, kept, key) }
+            guard let kept = reservation(of: demand, on: worker, system) else { continue }
+            offers.append((kept.start ?? .max, system.load(of: worker), worker))
         }
-        if let best { reservations[best.worker] = best.kept }
+        guard offers.count >= count else { return false }
+        offers.sort { $0 < $1 }
+        let start = offers[count - 1].start == .max ? nil : offers[count - 1].start
+        if let start {
+            // If more workers than needed have room by then, those that have it first stay open.
+            offers.removeAll { $0.start > start }
+            offers.sort { ($1.start, $0.load, $0.worker) < ($0.start, $1.load, $1.worker) }
+        }
+        for (_, _, worker) in offers.prefix(count) {
+            reservations[worker] = reservation(of: demand, on: worker, spareAt: start, system)
+            reservations[worker]?.start = start
+        }
+        return true
     }
 
     /// When a worker has room for a demand at the latest; `nil` if it is too small.
     ///
     /// Tasks without a timeout are taken to end oldest first. So one that starts in spare room never
-    /// comes to stand in the way.
+    /// comes to stand in the way. What ends by `time` counts as spare, too.
     private func reservation(
-        of demand: Resources, on worker: Int, _ system: QueueingSystem
+        of demand: Resources, on worker: Int, spareAt time: Int64? = nil, _ system: QueueingSystem
     ) -> Reservation? {
         var free = system.free(at: worker)
         var start: Int64? = system.now
         for task in system.running(at: worker) {
-            if demand.fits(within: free), start == nil || task.deadline != start { break }
+            if demand.fits(within: free), task.deadline ?? .max > time ?? .min { break }
             free = free + task.demand
             start = task.deadline
         }

@@ -59,6 +59,8 @@ package struct PlannedJob: Sendable {
     package var data: StudyRun.DataSet?
     /// How long its tasks may run, in nanoseconds; they end by then.
     package var timeout: Int64?
+    /// On how many workers each of its tasks runs at once; only `BackfillQueue` places more than one.
+    package var nodeCount = 1
 
     /// Makes a job; the indices of `services` are the numbers of its tasks.
     package init(arrived: Int64, demand: Resources, services: ArraySlice<Int64>, user: Int = 0) {

@@ -34,7 +34,8 @@ package final class QueueingSystem {
     private enum Event {
         case arrival
         case message(Message)
-        case ended(job: Int, worker: Int, span: Int)
+        /// Of ranks that end together, the scheduler is told only at the last.
+        case ended(job: Int, worker: Int, span: Int, isTold: Bool)
     }
 
     private struct Job {
@@ -82,6 +83,8 @@ package final class QueueingSystem {
     private var starts: SeededGenerator
     /// What runs where and when, of a plan: nothing stops what runs.
     package private(set) var spans: [StudyRun.Span] = []
+    /// When the ranks of tasks on several workers held their room before they started.
+    private(set) var holds: [StudyRun.Span] = []
 
     /// Which worker has which data set.
     private(set) var copies = DataCopies()
@@ -130,13 +133,13 @@ package final class QueueingSystem {
             case .message(let message):
                 scheduler.received(message, in: self)
                 release(message.job)
-            case .ended(let job, let worker, let span):
+            case .ended(let job, let worker, let span, let isTold):
                 if setting.plan != nil { workers[worker].running.removeAll { $0.span == span } }
                 giveBack(jobs[job].demand, to: worker)
                 workers[worker].taskCount -= 1
                 usage.add(-1, of: jobs[job].demand, to: jobs[job].user)
                 release(job)
-                scheduler.slotFreed(at: worker, in: self)
+                if isTold { scheduler.slotFreed(at: worker, in: self) }
             }
             guard !justStarted.isEmpty else { continue }
             for record in justStarted where !observe(record) { return }
@@ -204,6 +207,9 @@ package final class QueueingSystem {
     /// How long each task of a job may run, in nanoseconds.
     func timeout(of job: Int) -> Int64? { setting.plan?[jobs[job].number].timeout }
 
+    /// On how many workers each task of a job runs at once.
+    func nodeCount(of job: Int) -> Int { setting.plan?[jobs[job].number].nodeCount ?? 1 }
+
     /// What a worker has free.
     func free(at worker: Int) -> Resources { workers[worker].free }
 
@@ -257,43 +263,60 @@ package final class QueueingSystem {
     ///   - lead: For how long the slot is taken before the task begins to run, in nanoseconds.
     ///   - trail: For how long it is taken after the task's end.
     package func start(_ job: Int, on worker: Int, lead: Int64 = 0, trail: Int64 = 0) {
-        precondition(jobs[job].unstarted > 0, "the job has no unstarted task")
+        guard setting.plan == nil else { return start(job, on: [worker], lead: lead, trail: trail) }
+        let end = now + lead + (setting.isServiceShared ? jobs[job].service : drawService())
+        occupy(worker, with: job, until: end, trail: trail, isTold: true)
+        countStart(of: job)
+    }
+
+    /// Starts a task of a plan on all its workers; the programs begin when the last worker is ready.
+    func start(_ job: Int, on chosen: [Int], lead: Int64, trail: Int64) {
+        guard let planned = setting.plan?[jobs[job].number], chosen.count == planned.nodeCount
+        else { preconditionFailure("a task needs one worker for each rank") }
+        let task = planned.services.endIndex - jobs[job].unstarted
+        let told = now + lead
+        var begin = told
+        for worker in chosen {
+            let ready = planned.data.map { copies.need($0, at: worker, from: told) } ?? told
+            begin = max(begin, ready + Int64(setting.startup.draw(using: &starts) * 1e9))
+        }
+        let ends = chosen.map { begin + Int64(Double(planned.services[task]) / workers[$0].speed) }
+        let deadline = planned.timeout.map { now + $0 }
+        for (rank, worker) in chosen.enumerated() {
+            let place = workers[worker].running.count { $0.deadline ?? .max <= deadline ?? .max }
+            workers[worker].running.insert(
+                Running(demand: planned.demand, deadline: deadline, span: spans.count), at: place)
+            let isLast = ends.lastIndex(of: ends[rank]) == rank
+            occupy(worker, with: job, until: ends[rank], trail: trail, isTold: isLast)
+            spans.append(StudyRun.Span(node: worker, task: task, from: begin, to: ends[rank]))
+        }
+        if chosen.count > 1 {
+            holds += chosen.map { StudyRun.Span(node: $0, task: task, from: now, to: begin) }
+        }
+        jobs[job].references += chosen.count - 1
+        countStart(of: job)
+    }
+
+    /// Takes a worker's room for the next span, and plans its return.
+    private func occupy(_ worker: Int, with job: Int, until end: Int64, trail: Int64, isTold: Bool)
+    {
         take(jobs[job].demand, from: worker)
         workers[worker].taskCount += 1
         usage.add(1, of: jobs[job].demand, to: jobs[job].user)
-        let span = spans.count
-        if setting.plan != nil {
-            let task = Running(
-                demand: jobs[job].demand, deadline: timeout(of: job).map { now + $0 }, span: span)
-            let place = workers[worker].running.count {
-                $0.deadline ?? .max <= task.deadline ?? .max
-            }
-            workers[worker].running.insert(task, at: place)
-        }
-        let end = run(job, on: worker, from: now + lead)
-        jobs[job].unstarted -= 1
         jobs[job].lastEnd = max(jobs[job].lastEnd, end)
-        queue.insert(.ended(job: job, worker: worker, span: span), at: end + trail)
+        queue.insert(
+            .ended(job: job, worker: worker, span: spans.count, isTold: isTold), at: end + trail)
+    }
+
+    private func countStart(of job: Int) {
+        precondition(jobs[job].unstarted > 0, "the job has no unstarted task")
+        jobs[job].unstarted -= 1
         guard jobs[job].unstarted == 0 else { return }
         let record = jobs[job]
         justStarted.append(
             JobRecord(
                 number: record.number, arrived: Double(record.arrived) / 1e9,
                 response: Double(record.lastEnd - record.arrived) / 1e9))
-    }
-
-    /// When a task of a job ends that a worker takes at a time.
-    private func run(_ job: Int, on worker: Int, from time: Int64) -> Int64 {
-        guard let planned = setting.plan?[jobs[job].number] else {
-            return time + (setting.isServiceShared ? jobs[job].service : drawService())
-        }
-        let task = planned.services.endIndex - jobs[job].unstarted
-        let ready = planned.data.map { copies.need($0, at: worker, from: time) } ?? time
-        let begin = ready + Int64(setting.startup.draw(using: &starts) * 1e9)
-        let length = Double(planned.services[task]) / workers[worker].speed
-        let end = begin + Int64(length)
-        spans.append(StudyRun.Span(node: worker, task: task, from: begin, to: end))
-        return end
     }
 
     /// Keeps room for a task busy without one, until a message of the scheduler gives it back.

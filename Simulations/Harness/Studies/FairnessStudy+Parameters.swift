@@ -88,7 +88,8 @@ extension FairnessStudy {
         StudyParameter(
             "users", "name(argument=value,…),…",
             "submitting users, each with weight (entitlement), share (of the tasks), priority, "
-                + "preemptible, and cpus, memory and mean (per task; 0 uses the study's value)",
+                + "preemptible, nodes (per task), and cpus, memory and mean (per task and node; "
+                + "0 uses the study's value)",
             nonEmpty: \.users),
         StudyParameter(
             "trace", "path",
@@ -105,7 +106,7 @@ extension FairnessStudy {
             "trace_jobs", "count", "replays at most this many jobs (0 for all)",
             \.tracePart.jobCountMax, in: 0...taskCountMax),
         StudyParameter(
-            "trace_wide", "split, drop",
+            "trace_wide", "split, ranks, drop",
             "what to do with a Standard Workload Format job that is wider than a node", \.wideJobs),
     ]
 

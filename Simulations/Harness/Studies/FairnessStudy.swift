@@ -191,6 +191,32 @@ package struct FairnessStudy: Sendable {
                     + "\(ByteCount(large.demand.memoryBytes).text) of memory, but no node has that "
                     + "much; raise cores, memory or sizes")
         }
+        return workload.hasRanks ? rankProblem(with: workload, on: capacities) : nil
+    }
+
+    /// What keeps tasks on several nodes from being run.
+    private func rankProblem(with workload: Workload, on capacities: [Resources]) -> StudyError? {
+        let refusal = "does not support tasks on several nodes"
+        switch policy.kind {
+        case .policy where fidelity == .stealing:
+            return StudyError("fidelity stealing \(refusal); use fidelity whole")
+        case .policy, .reference(.centralEASY): break
+        case .reference: return StudyError("\(policy.text) \(refusal); use centralEASY")
+        }
+        guard incidents.isEmpty else {
+            return StudyError("a study with incidents \(refusal); remove the incidents")
+        }
+        for task in workload.tasks where task.nodeCount > 1 {
+            let user = workload.users[task.user]
+            let subject = "a task of \(user.name) asks for \(task.nodeCount) nodes"
+            if user.isPreemptible {
+                return StudyError("\(subject), so it cannot be preempted; remove preemptible")
+            }
+            let fitting = capacities.count { task.demand.fits(within: $0) }
+            if fitting < task.nodeCount {
+                return StudyError("\(subject), but fits on only \(fitting); raise nodes or sizes")
+            }
+        }
         return nil
     }
 

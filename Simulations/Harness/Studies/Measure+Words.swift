@@ -11,6 +11,10 @@ extension Measure {
         case .largeWaitMean: return "Large tasks' wait, mean"
         case .largeWaitP95: return "Large tasks' wait, p95"
         case .smallWaitP95: return "Other tasks' wait, p95"
+        case .multiNodeWaitMean: return "Multi-node wait, mean"
+        case .multiNodeWaitP95: return "Multi-node wait, p95"
+        case .gatheringIdle: return "Core time held while gathering"
+        case .gatheringsAbandoned: return "Abandoned gatherings per task"
         default: break
         }
         var words = name.split(separator: "_").map(String.init)

@@ -48,6 +48,10 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
     case preemptions
     case preemptionReversals = "preemption_reversals"
     case utilisationLost = "utilisation_lost"
+    case multiNodeWaitMean = "multi_node_wait_mean"
+    case multiNodeWaitP95 = "multi_node_wait_p95"
+    case gatheringIdle = "gathering_idle"
+    case gatheringsAbandoned = "gatherings_abandoned"
 
     /// What reports and files call it.
     package var name: String { rawValue }
@@ -56,7 +60,7 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
     package var unit: String {
         switch self {
         case .jain, .gini, .utilisation, .imbalance, .starved, .userJain, .claimsWasted,
-            .utilisationLost:
+            .utilisationLost, .gatheringIdle:
             "share"
         case .busyRatio, .slowdownMean, .slowdownP50, .slowdownP95, .slowdownP99, .slowdownP999,
             .slowdownMax, .userSlowdownRatio, .shareDeviation, .shareDeviationFromCentral:
@@ -64,11 +68,11 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
         case .waitMean, .waitP50, .waitP95, .waitP99, .waitP999, .waitMax, .responseMean,
             .responseP50, .responseP95, .responseP99, .makespan, .claimDelayP50, .claimLatencyMean,
             .claimLatencyP95, .rerunDelayMean, .rerunDelayMax, .convergence, .lightWaitP95,
-            .largeWaitMean, .largeWaitP95, .smallWaitP95:
+            .largeWaitMean, .largeWaitP95, .smallWaitP95, .multiNodeWaitMean, .multiNodeWaitP95:
             "s"
         case .bytes, .fetched: "bytes"
         case .lockRequests, .claims, .messages, .reruns, .lockRequestsPerStart, .preemptions,
-            .preemptionReversals:
+            .preemptionReversals, .gatheringsAbandoned:
             "count"
         }
     }
@@ -117,11 +121,17 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
         case .lockRequestsPerStart:
             "claim requests per granted claim until the last submission; use it for overload"
         case .largeWaitMean, .largeWaitP95: "wait of tasks that need more than half of any node"
-        case .smallWaitP95: "wait of the other tasks, if there are large ones"
+        case .smallWaitP95: "wait of the other tasks, if there are large or multi-node ones"
         case .preemptions: "attempts that were stopped to make room; the warm-up counts too"
         case .preemptionReversals:
             "preemptions for a user within 15 minutes after that user was stopped for the victim's"
         case .utilisationLost: "the part of utilisation that went into interrupted attempts"
+        case .multiNodeWaitMean, .multiNodeWaitP95:
+            "wait of tasks on several nodes, until all their programs have started"
+        case .gatheringIdle:
+            "fraction of all core time that claimed ranks held before they started or gave up"
+        case .gatheringsAbandoned:
+            "gatherings that were given up, per task on several nodes; the warm-up counts too"
         }
     }
 

@@ -31,12 +31,13 @@ extension Contender.Reference {
             run.tasks[span.task].started = span.from
             run.tasks[span.task].ended = span.to
         }
+        run.holds = system.holds
         run.end = system.now
         run.fetchedBytes = system.copies.fetchedBytes
         run.costs.messages = system.messageCount
         run.costs.events = system.eventCount
-        if run.spans.count < run.tasks.count {
-            let missing = run.tasks.count - run.spans.count
+        let missing = run.tasks.count { $0.ended == nil }
+        if missing > 0 {
             run.violation = Violation(message: "\(missing) tasks have not ended", time: system.now)
         }
     }
@@ -58,6 +59,7 @@ extension StudyRun {
                     services: services[first..<end], user: tasks[first].user))
             plan[plan.count - 1].data = tasks[first].data
             plan[plan.count - 1].timeout = tasks[first].timeout
+            plan[plan.count - 1].nodeCount = tasks[first].nodeCount
             first = end
         }
         setting.plan = plan

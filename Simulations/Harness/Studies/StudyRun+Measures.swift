@@ -19,6 +19,7 @@ extension StudyRun {
         measureNodes(&result)
         measureTasks(&result, study)
         measureSizes(&result)
+        measureRanks(&result)
         measurePreemptions(&result)
         measureUsers(&result)
         measureFairShares(&result)

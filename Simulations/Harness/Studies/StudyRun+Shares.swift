@@ -54,7 +54,11 @@ extension StudyRun {
     func measureFairShares(_ result: inout FairnessResult) {
         guard users.count > 1 else { return }
         let demands = meanShares(
-            tasks.enumerated().lazy.map { ($0, $1.submitted, $1.submitted + $1.service) })
+            tasks.enumerated().lazy.flatMap { number, task in
+                repeatElement(
+                    (task: number, from: task.submitted, to: task.submitted + task.service),
+                    count: task.nodeCount)
+            })
         let fair = FairShares(of: users, demands: demands)
         let held = heldShares.map(\.dominant)
         // Higher priorities may leave a user nothing; what that user takes, the others lack.
@@ -95,7 +99,7 @@ extension StudyRun {
     var rerunDelays: [Double] {
         var lastEnds: [Int: Int64] = [:]
         var delays: [Double] = []
-        for span in spans.sorted(by: { ($0.from, $0.task) < ($1.from, $1.task) }) {
+        for span in interruptibleSpans.sorted(by: { ($0.from, $0.task) < ($1.from, $1.task) }) {
             if let end = lastEnds[span.task] { delays.append(Double(span.from - end) / 1e9) }
             lastEnds[span.task] = span.to
         }

@@ -24,20 +24,22 @@ extension StudyRun {
     /// It is longer than the ten minutes for which the core protects a task that has just started.
     static let reversalWindow: Duration = .seconds(900)
 
-    /// Measures the waits of large tasks and of the others, if there are large ones.
+    /// Measures the waits of large and of small tasks on one node, unless all tasks are small.
     func measureSizes(_ result: inout FairnessResult) {
         let sizes = Set(capacities)
         var (large, small): ([Double], [Double]) = ([], [])
-        for task in tasks where task.submitted >= warmUpEnd {
+        for task in tasks where task.submitted >= warmUpEnd && task.nodeCount == 1 {
             guard let started = task.started else { continue }
             let wait = Double(started - task.submitted) / 1e9
             let isLarge = sizes.allSatisfy { task.demand.dominantShare(of: $0) > 0.5 }
             if isLarge { large.append(wait) } else { small.append(wait) }
         }
-        guard !large.isEmpty else { return }
-        result.measures[.largeWaitMean] = Statistics.mean(large)
-        result.measures[.largeWaitP95] = Statistics.quantile(0.95, of: large.sorted())
-        guard !small.isEmpty else { return }
+        if !large.isEmpty {
+            result.measures[.largeWaitMean] = Statistics.mean(large)
+            result.measures[.largeWaitP95] = Statistics.quantile(0.95, of: large.sorted())
+        }
+        guard !small.isEmpty, !large.isEmpty || tasks.contains(where: { $0.nodeCount > 1 })
+        else { return }
         result.measures[.smallWaitP95] = Statistics.quantile(0.95, of: small.sorted())
     }
 
@@ -58,7 +60,7 @@ extension StudyRun {
         }
         result.measures[.preemptions] = Double(preemptions.count)
         result.measures[.preemptionReversals] = Double(reversals)
-        let interrupted = spans.lazy.filter { $0.to != tasks[$0.task].ended }
+        let interrupted = interruptibleSpans.lazy.filter { $0.to != tasks[$0.task].ended }
         result.measures[.utilisationLost] = meanShares(
             interrupted.map { ($0.task, $0.from, $0.to) }
         ).reduce(0) { $0 + $1.cpu }

@@ -10,8 +10,10 @@ package struct StudyRun: Sendable {
         package var job: Int
         /// Who submitted it: a place among the study's users.
         package var user: Int
-        /// What it reserves.
+        /// What it reserves on each of its nodes.
         package var demand: Resources
+        /// On how many nodes it runs at once; its last rank then counts for `started` and `ended`.
+        package var nodeCount: Int
         /// When it was submitted.
         package var submitted: Int64
         /// How long it runs on a machine of speed 1.
@@ -29,13 +31,15 @@ package struct StudyRun: Sendable {
 
         /// Makes a task of which nothing is known but what was asked for.
         package init(
-            job: Int, user: Int = 0, demand: Resources, submitted: Int64, service: Int64
+            job: Int, user: Int = 0, demand: Resources, submitted: Int64, service: Int64,
+            nodeCount: Int = 1
         ) {
             self.job = job
             self.user = user
             self.demand = demand
             self.submitted = submitted
             self.service = service
+            self.nodeCount = nodeCount
         }
     }
 
@@ -126,6 +130,10 @@ package struct StudyRun: Sendable {
     package var tasks: [Task]
     /// All executions, in the order of their ends.
     package var spans: [Span] = []
+    /// When ranks held their room without a program: from each claim to its start or its release.
+    package var holds: [Span] = []
+    /// How often a task gave up the ranks that it had gathered, in the whole run.
+    package var abandonedCount = 0
     /// The executions that were stopped to make room, in the order of their stops.
     package var preemptions: [Preemption] = []
     /// Which nodes were not there when.
@@ -189,7 +197,9 @@ extension StudyRun {
 
     /// How long after the last submission all tasks must have ended: long after they should have.
     func finishingLimit(_ study: FairnessStudy) -> Duration {
-        let work = tasks.reduce(0.0) { $0 + Double($1.service) * Double($1.demand.cpuMillis) }
+        let work = tasks.reduce(0.0) {
+            $0 + Double($1.service) * Double($1.demand.cpuMillis) * Double($1.nodeCount)
+        }
         let cores = capacities.reduce(0.0) { $0 + Double($1.cpuMillis) }
         let longest = tasks.map(\.service).max() ?? 0
         let slowest = study.speeds.min() ?? 1

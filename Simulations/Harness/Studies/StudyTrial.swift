@@ -79,9 +79,13 @@ extension StudyTrial {
             probe.users = study.users.map { user in
                 var user = user
                 (user.cpus, user.memory, user.meanService) = (0, ByteCount(0), .zero)
+                user.nodeCount = min(user.nodeCount, 3)
                 return user
             }
             (probe.coresPerNode, probe.load) = (1, 2)
+        }
+        if study.wideJobs == .ranks || study.users[0].nodeCount > 1 {
+            (probe.users[0].nodeCount, probe.users[0].isPreemptible) = (3, false)
         }
         if study.probeScale > 1 || study.timeoutFactor > 0
             || study.users.contains(where: \.isPreemptible), study.incidents.isEmpty

@@ -21,6 +21,8 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
     package var meanService = Duration.zero
     /// Whether the user's tasks may be stopped for others; they then start over.
     package var isPreemptible = false
+    /// On how many nodes each of the user's tasks runs; `cpus` and `memory` are for each of them.
+    package var nodeCount = 1
 
     /// A user of whom nothing in particular is known.
     package init(_ name: String, weight: Double = 1, share: Double = 1) {
@@ -31,7 +33,7 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
         memory = ByteCount(0)
     }
 
-    /// `NAME(weight=1, share=1, cpus=0, memory=0, priority=0, mean=0s, preemptible=no)`.
+    /// `NAME(weight=1, share=1, cpus=0, memory=0, priority=0, mean=0s, preemptible=no, nodes=1)`.
     package init(text: String) throws(StudyError) {
         var call = try CallText(text)
         guard !call.name.isEmpty else { throw StudyError("a user needs a name") }
@@ -44,6 +46,7 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
         priority = try call.take("priority", 0, in: priorities)
         meanService = try call.take("mean", Duration.zero, in: .zero ... .seconds(86_400))
         isPreemptible = try call.take("preemptible", false)
+        nodeCount = try call.take("nodes", 1, in: RankSpec.counts)
         try call.finish()
     }
 
@@ -55,7 +58,7 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
                 ("weight", weight.text, "1"), ("share", share.text, "1"),
                 ("cpus", cpus.text, "0"), ("memory", memory.text, "0"),
                 ("priority", priority.text, "0"), ("mean", meanService.text, "0s"),
-                ("preemptible", isPreemptible.text, "no"),
+                ("preemptible", isPreemptible.text, "no"), ("nodes", nodeCount.text, "1"),
             ])
     }
 }

@@ -24,6 +24,9 @@ package struct Workload: Sendable {
     /// When the last task is submitted.
     package var lastSubmission: Int64 { tasks.last?.submitted ?? 0 }
 
+    /// Whether any task runs on several nodes.
+    var hasRanks: Bool { tasks.contains { $0.nodeCount > 1 } }
+
     // MARK: Drawn
 
     /// What is drawn has a generator each, so that a change of one leaves the others.
@@ -48,7 +51,8 @@ package struct Workload: Sendable {
                 tasks.append(
                     StudyRun.Task(
                         job: number, user: user, demand: demand, submitted: time,
-                        service: Int64(lengths[user].draw(using: &services) * 1e9)))
+                        service: Int64(lengths[user].draw(using: &services) * 1e9),
+                        nodeCount: users[user].nodeCount))
             }
         }
     }
@@ -120,7 +124,7 @@ package struct Workload: Sendable {
                 tasks.append(
                     StudyRun.Task(
                         job: number, user: user, demand: demand, submitted: job.submitted,
-                        service: service))
+                        service: service, nodeCount: job.nodeCount ?? users[user].nodeCount))
             }
         }
     }
@@ -152,7 +156,7 @@ extension FairnessStudy {
             let meanBytes =
                 user.memory.bytes > 0
                 ? Double(user.memory.bytes) : Statistics.mean(memory.map { Double($0.bytes) })
-            let length = meanSeconds(of: user) / meanService.seconds
+            let length = meanSeconds(of: user) / meanService.seconds * Double(user.nodeCount)
             cpu += meanCPU * user.share / shares * length
             bytes += meanBytes * user.share / shares * length
         }

@@ -21,18 +21,23 @@ extension World {
         switch study.policy.kind {
         case .policy(let policy):
             switch study.fidelity {
-            case .whole: World(study, policy).perform(study, &run)
+            case .whole: World(study, policy, hasRanks: workload.hasRanks).perform(study, &run)
             case .stealing: run = StealingCluster(study, policy, run).perform()
             }
         case .reference(let reference): reference.perform(study, &run)
         }
-        run.fairWaits = workload.fairWaits(study)
-        if run.users.count > 1 { run.centralShares = workload.centralShares(study) }
+        if workload.hasRanks {
+            // The queues that define fair waits and central shares cannot place ranks.
+            run.joinRanks()
+        } else {
+            run.fairWaits = workload.fairWaits(study)
+            if run.users.count > 1 { run.centralShares = workload.centralShares(study) }
+        }
         return run.result(study)
     }
 
     /// A cluster in which nothing goes wrong but what the study says.
-    private convenience init(_ study: FairnessStudy, _ policy: StealPolicy) {
+    private convenience init(_ study: FairnessStudy, _ policy: StealPolicy, hasRanks: Bool) {
         var scenario = Scenario(
             seed: study.seed, nodeCount: study.nodeCount, taskCount: study.drawnTaskCount)
         scenario.faultKinds = []
@@ -41,6 +46,7 @@ extension World {
         scenario.retention = study.retention
         scenario.capacities = (0..<study.nodeCount).map(study.capacity)
         scenario.probeScale = study.probeScale
+        scenario.allowsHostNetwork = hasRanks
         self.init(scenario)
         isStudy = true
         clients.retention = study.retention
@@ -73,6 +79,10 @@ extension World {
             run.tasks[number].ended = job.ended.map { $0 - start }
         }
         run.spans = log.spans(from: start, until: now) { clients.number(of: $0) }
+        run.holds = log.gatherings.holds.map {
+            StudyRun.Span(node: $0.node, task: $0.task, from: $0.from - start, to: $0.to - start)
+        }
+        run.abandonedCount = log.gatherings.abandonedCount
         run.preemptions = log.preemptions(from: start) { clients.number(of: $0) }
         run.claimLatencies = log.claims.filter { $0.asked >= start + run.warmUpEnd }
             .map { Double($0.latency) / 1e9 }
@@ -91,6 +101,7 @@ extension World {
             spec.priority = Int32(users[task.user].priority)
             spec.isPreemptible = users[task.user].isPreemptible
             spec.timeout = task.timeout.map { .nanoseconds($0) }
+            if task.nodeCount > 1 { spec.ranks = RankSpec(count: task.nodeCount) }
             let wall = VirtualClock().wall(at: due)
             var job = Job(id: TaskID(at: wall, using: &clients.random), spec: spec)
             if let data = task.data {
@@ -100,16 +111,31 @@ extension World {
                 (job.homes, job.ack) = (data.homes, .copies(1))
             }
             let number = clients.add(job)
+            if task.nodeCount > 1 {
+                let names = RankNames(task: job.id)
+                log.gatherings.add(task: number, ranks: (0..<task.nodeCount).map(names.id))
+            }
             queue.insert(.client(.submit(number)), at: due)
         }
     }
 
     private func finish(within limit: Duration) {
-        run(until: now + limit.nanoseconds) { clients.endedCount == clients.jobs.count }
+        run(until: now + limit.nanoseconds) {
+            clients.endedCount == clients.jobs.count && log.gatherings.unfinishedCount == 0
+        }
         if clients.endedCount < clients.jobs.count {
             let missing = clients.jobs.count - clients.endedCount
             checker.fail("\(missing) tasks have not ended", at: now)
+        } else if log.gatherings.unfinishedCount > 0 {
+            checker.fail("\(log.gatherings.unfinishedCount) ranks have not ended", at: now)
         }
+    }
+
+    /// Reads from a node's own attempt row whether it holds room for a rank that has not started.
+    func noteHold(of rank: TaskID, on machine: Machine) {
+        guard log.gatherings.task(of: rank) != nil, let node = machine.node else { return }
+        let own = node.task(rank)?.attempts.last { $0.node == node.id && $0.phase < .running }
+        log.gatherings.saw(rank, on: machine.index, waitingUnder: own?.token, at: now)
     }
 
     private var costs: StudyRun.Costs {

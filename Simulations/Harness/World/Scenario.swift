@@ -43,6 +43,8 @@ package struct Scenario: Sendable {
     package var hasDashboards = false
     /// What each node gives to tasks, where they differ; `capacity` for those beyond the end.
     package var capacities: [Resources] = []
+    /// Whether all nodes allow the host network, which tasks on several nodes need.
+    package var allowsHostNetwork = false
     /// How long nodes keep ended tasks; `nil` draws it: mostly long, sometimes a few seconds.
     package var retention: Duration?
     /// The share of tasks that may outlive a lease, 0…1; `nil` draws it from the seed.

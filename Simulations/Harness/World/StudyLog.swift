@@ -19,6 +19,8 @@ struct StudyLog {
     private(set) var claims: [(asked: Int64, latency: Int64)] = []
     /// Which task was stopped for which, and when.
     private var stops: [(victim: TaskID, winner: TaskID, time: Int64)] = []
+    /// What the ranks of tasks on several nodes held before they started.
+    var gatherings = GatheringLog()
 
     mutating func preempted(_ victim: TaskID, for winner: TaskID, at now: Int64) {
         stops.append((victim, winner, now))
@@ -27,7 +29,9 @@ struct StudyLog {
     /// All preemptions in their order.
     func preemptions(from start: Int64, number: (TaskID) -> Int?) -> [StudyRun.Preemption] {
         stops.compactMap { stop in
-            guard let victim = number(stop.victim), let winner = number(stop.winner) else {
+            guard let victim = number(stop.victim),
+                let winner = number(stop.winner) ?? gatherings.task(of: stop.winner)
+            else {
                 return nil
             }
             return StudyRun.Preemption(victim: victim, winner: winner, time: stop.time - start)
@@ -37,11 +41,13 @@ struct StudyLog {
     mutating func began(_ id: ContainerID, on node: Int, work: Duration, at now: Int64) {
         running[id] = Execution(
             node: node, from: now, since: now, left: Double(work.nanoseconds))
+        gatherings.began(id.task, on: node, at: now)
     }
 
     mutating func ended(_ id: ContainerID, at now: Int64) {
         guard let execution = running.removeValue(forKey: id) else { return }
         records.append((id.task, execution.node, execution.from, now))
+        gatherings.ended(id.task)
     }
 
     /// A node has changed its speed: what it runs, and how long each still takes.
@@ -74,7 +80,9 @@ struct StudyLog {
             (task: $0.key.task, node: $0.value.node, from: $0.value.from, to: end)
         }
         return (records + unfinished).compactMap { record in
-            guard let task = number(record.task) else { return nil }
+            guard let task = number(record.task) ?? gatherings.task(of: record.task) else {
+                return nil
+            }
             return StudyRun.Span(
                 node: record.node, task: task, from: record.from - start, to: record.to - start)
         }

@@ -58,6 +58,7 @@ extension World {
         configuration.profile = scenario.profile
         if scenario.probeScale > 1 { scaleProbes(in: &configuration) }
         configuration.policy = scenario.policy
+        if scenario.allowsHostNetwork { configuration.allowsHostNetwork = true }
         configuration.retention = clients.retention
         if let cap = clients.historyCap {
             configuration.history.countMax = cap.countMax

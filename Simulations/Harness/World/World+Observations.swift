@@ -31,6 +31,7 @@ extension World {
         case .taskChanged(let task):
             noteRun(task, on: machine)
             noteSight(of: task, on: machine)
+            if isStudy { noteHold(of: task, on: machine) }
             if !isStudy { checkChange(of: task, on: machine) }
         case .stageEnded(let stage, let id, _):
             // Sums over nodes would count it twice.

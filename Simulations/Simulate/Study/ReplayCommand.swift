@@ -52,7 +52,8 @@ struct ReplayCommand: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "What to do with a job wider than a node: split (the default) or drop.",
+            "What to do with a job wider than a node: split (the default), ranks (one task on "
+                + "several nodes) or drop.",
             valueName: "action"))
     var wide: String?
 
@@ -134,7 +135,7 @@ struct ReplayCommand: AsyncParsableCommand {
 
     private static let measures: [Measure] = [
         .waitMean, .waitP50, .waitP95, .waitMax, .largeWaitP95, .smallWaitP95, .slowdownMean,
-        .utilisation, .makespan,
+        .utilisation, .makespan, .multiNodeWaitP95, .gatheringIdle,
     ]
 
     private var name: String {

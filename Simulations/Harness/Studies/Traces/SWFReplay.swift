@@ -6,6 +6,7 @@ struct SWFReplay {
     private(set) var jobs: [StudyTrace.Job] = []
     private(set) var changes = TraceChanges()
     private var taskCount = 0
+    private let nodes: [Resources]
     /// The largest node.
     private let node: Resources
     private let wideJobs: WideJobs
@@ -13,8 +14,11 @@ struct SWFReplay {
     /// Converts a part of a log.
     ///
     /// - Throws: A `StudyError` when the part is too large for a study.
-    init(_ log: SWFLog, part: TracePart, node: Resources, wideJobs: WideJobs) throws(StudyError) {
-        self.node = node
+    init(_ log: SWFLog, part: TracePart, nodes: [Resources], wideJobs: WideJobs) throws(StudyError)
+    {
+        self.nodes = nodes
+        node =
+            nodes.max { ($0.cpuMillis, $0.memoryBytes) < ($1.cpuMillis, $1.memoryBytes) } ?? .zero
         self.wideJobs = wideJobs
         var timed: [(submitted: Double, place: Int)] = []
         for (place, record) in log.records.enumerated() {
@@ -50,7 +54,15 @@ struct SWFReplay {
         guard let processors = record.processors else { return leaveOut(.noProcessors) }
         let cores = Int(node.cpuMillis / 1_000)
         let count = (processors + cores - 1) / cores
-        if count > 1 {
+        let cpuMillis = processors * 1_000 / count
+        let hasRanks = count > 1 && wideJobs == .ranks
+        if hasRanks {
+            let fitting = nodes.count { $0.cpuMillis >= cpuMillis }
+            guard count <= fitting, RankSpec.counts.contains(count) else {
+                return leaveOut(.tooWide)
+            }
+            changes.count(.ranks)
+        } else if count > 1 {
             guard wideJobs == .split else { return leaveOut(.dropped) }
             changes.count(.split)
         }
@@ -62,9 +74,11 @@ struct SWFReplay {
         if record.user == nil { changes.count(.noUser) }
         if record.followsAnother { changes.count(.dependent) }
         var job = StudyTrace.Job(
-            submitted: 0, services: Array(repeating: Int64(max(runTime, 1) * 1e9), count: count),
-            demand: demand(of: record, cpuMillis: processors * 1_000 / count),
+            submitted: 0,
+            services: Array(repeating: Int64(max(runTime, 1) * 1e9), count: hasRanks ? 1 : count),
+            demand: demand(of: record, cpuMillis: cpuMillis),
             user: record.user.map { "user\($0)" } ?? "")
+        if hasRanks { job.nodeCount = count }
         if let requested = record.requestedTime {
             if runTime > requested { changes.count(.overran) }
             job.timeout = Int64(min(max(requested, runTime), StudyTrace.secondsMax) * 1e9)

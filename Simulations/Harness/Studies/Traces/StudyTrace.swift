@@ -20,6 +20,8 @@ package struct StudyTrace: Sendable {
         package var user: String
         /// How long its tasks may run, in nanoseconds, if that was recorded.
         package var timeout: Int64?
+        /// On how many nodes each of its tasks runs; `nil` for what the study says.
+        package var nodeCount: Int?
 
         /// Makes a job.
         package init(submitted: Int64, services: [Int64], demand: Resources?, user: String) {
@@ -47,8 +49,7 @@ package struct StudyTrace: Sendable {
     /// - Throws: A `StudyError` when that leaves no job, or too many.
     init(_ log: SWFLog, part: TracePart, nodes: [Resources], wideJobs: WideJobs) throws(StudyError)
     {
-        let largest = nodes.max { ($0.cpuMillis, $0.memoryBytes) < ($1.cpuMillis, $1.memoryBytes) }
-        let replay = try SWFReplay(log, part: part, node: largest ?? .zero, wideJobs: wideJobs)
+        let replay = try SWFReplay(log, part: part, nodes: nodes, wideJobs: wideJobs)
         try keep(replay.jobs, of: log.records.count, replay.changes)
         let cores = nodes.reduce(0) { $0 + Int($1.cpuMillis / 1_000) }
         guard log.nodeCount ?? nodes.count != nodes.count || log.processorCount ?? cores != cores

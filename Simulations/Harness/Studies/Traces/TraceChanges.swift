@@ -9,6 +9,8 @@ struct TraceChanges: Sendable {
         case noRunTime = "left out: no run time"
         case noProcessors = "left out: no processor count"
         case dropped = "left out: wider than a node"
+        case tooWide = "left out: more nodes than the cluster has, or than a task may have"
+        case ranks = "wider than a node: run as one task with equal ranks on several nodes"
         case split = "wider than a node: split into equal tasks that start independently"
         case unsorted = "out of order: sorted by submit time"
         case instant = "ran for less than a second: replayed as one second"

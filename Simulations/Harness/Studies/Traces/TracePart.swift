@@ -28,13 +28,15 @@ package struct TracePart: Hashable, Sendable {
 package enum WideJobs: String, CaseIterable, Sendable, StudyValue {
     /// It becomes the fewest equal tasks that fit; they need not run at the same time.
     case split
+    /// It becomes one task on the fewest nodes that it fits.
+    case ranks
     /// It is left out.
     case drop
 
-    /// `split` or `drop`.
+    /// `split`, `ranks` or `drop`.
     package init(text: String) throws(StudyError) {
         guard let value = WideJobs(rawValue: text) else {
-            throw StudyError("'\(text)' is neither split nor drop")
+            throw StudyError("'\(text)' is not split, ranks or drop")
         }
         self = value
     }
