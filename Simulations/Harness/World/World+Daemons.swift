@@ -53,7 +53,7 @@ extension World {
             capacity: scenario.capacity(of: machine.index))
         devices.equip(&configuration)
         sharing.equip(&configuration)
-        if ranks.isOn { configuration.allowsHostNetwork = true }
+        configuration.allowsHostNetwork = ranks.isOn || scenario.allowsHostNetwork
         machine.offer = (configuration.capacity.counts, configuration.devices)
         configuration.architecture = software.architecture(of: machine.index)
         configuration.profile = scenario.profile
