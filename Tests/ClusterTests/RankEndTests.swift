@@ -89,6 +89,19 @@ import Testing
         _ = try cluster.ranks(2, of: 1, attempt: 2)
     }
 
+    @Test func `a node does not ask for a rank whose last attempt it has not released`() throws {
+        let cluster = try FileCluster.forRanks(2)
+        var spec = FileCluster.ranked(2)
+        spec.restart = .onFailure(restartsMax: 1)
+        cluster.submit(1, spec)
+        let first = try cluster.ranks(2, of: 1)
+        cluster[first[0].node].stallsFetches = true
+        cluster.end(first[1], code: 1, AttemptOutputs(files: FileCluster.tree(1)))
+        cluster.end(first[0])
+        let second = try cluster.ranks(2, of: 1, attempt: 2)
+        #expect(second[1].node == first[1].node && second[1].id.token > first[1].id.token)
+    }
+
     @Test func `a launcher's exit ends the others, and counts alone`() throws {
         let cluster = try FileCluster.forRanks(2)
         cluster.submit(1, FileCluster.ranked(2, hasLauncher: true))

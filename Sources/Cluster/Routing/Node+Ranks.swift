@@ -31,7 +31,10 @@ extension Node {
                 supervisor.liveRanks, rankContext, isLeaseHeld: lock.holdsLease(at: now), at: now)
             perform(actions, at: now, emit: emit)
         }
-        let offer = nextRank(at: now)
+        // The lock would grant a rank again, with its old token, whose outputs this node still copies.
+        let offer = nextRank(at: now).flatMap { offer in
+            supervisor.claims { $0.id.task == offer.rank }.isEmpty ? offer : nil
+        }
         scheduler.offer(offer, table, membership, at: now)
         guard let offer, let spec = table.record(offer.attempt.task)?.resumingSpec else { return }
         perform(
