@@ -66,6 +66,22 @@ import Testing
         _ = try cluster.ranks(2, of: 1)
     }
 
+    @Test func `a rank does not take room that is already kept for a higher priority`() throws {
+        let cluster = try FileCluster.forRanks(2)
+        let blocker = try cluster.block(1, with: 2, cpuMillis: 500)
+        var (large, small) = (FileCluster.plain(on: 1), FileCluster.ranked(2))
+        (large.priority, large.resources.cpuMillis, small.resources.cpuMillis) = (1, 1_000, 100)
+        cluster.submit(3, large)
+        cluster.submit(4, FileCluster.plain(on: 1))
+        cluster.pass(3)
+        cluster.submit(1, small)
+        cluster.pass(3)
+        #expect(cluster.state(1) == .claimed)
+        cluster.end(blocker)
+        try cluster.finish(FileCluster.task(3))
+        _ = try cluster.ranks(2, of: 1)
+    }
+
     @Test func `a rank preempts a task of a lower priority`() throws {
         let cluster = try FileCluster.forRanks(2)
         var low = FileCluster.plain(on: 1)

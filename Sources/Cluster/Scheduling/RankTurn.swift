@@ -31,9 +31,18 @@ struct RankTurn: Sendable {
     }
 
     /// The rank, if it can be claimed now; otherwise room is kept for it, if that is this node's job.
-    func take(_ stealer: inout Stealer, at now: Instant) -> Stealer.Choice? {
+    ///
+    /// Room that is kept already for a task that comes first stays so, or a stream of small ranks
+    /// would starve it.
+    func take(_ stealer: inout Stealer, _ table: TaskTable, at now: Instant) -> Stealer.Choice? {
         guard let offer, let candidate = stealer.queue[offer.rank], !stealer.isAsking
         else { return nil }
+        if let kept = stealer.keptRoom, let priority = stealer.key(of: offer.rank)?.priority {
+            let isSingle = table.record(kept.task)?.spec.ranks == nil
+            if kept.key.priority > priority || kept.key.priority == priority && isSingle {
+                return nil
+            }
+        }
         if candidate.notBefore <= now, stealer.hasRoom(for: candidate.resources) {
             return Stealer.Choice(candidate)
         }

@@ -221,7 +221,7 @@ struct Scheduler: Sendable {
         if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
         if !mayClaim { stealer.giveUpRoom() }
         preemptor.rest()
-        let rank = mayClaim ? rankTurn.take(&stealer, at: now) : nil
+        let rank = mayClaim ? rankTurn.take(&stealer, table, at: now) : nil
         let shares = stealer.candidateCount > 1 ? holders.liveShares : holders.shares
         guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: shares, at: now) else {
             return nil

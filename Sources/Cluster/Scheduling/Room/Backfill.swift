@@ -21,7 +21,8 @@ struct Backfill {
     }
 
     private func endsInTime(_ record: TaskRecord) -> Bool {
-        guard let timeout = record.spec.timeout else { return false }
+        // A timeout does not cover the wait for other ranks.
+        guard let timeout = record.spec.timeout, record.spec.ranks == nil else { return false }
         return now + timeout + record.spec.grace <= kept.backfillEnd
             && inputs.areComplete(for: record, table)
     }
