@@ -18,10 +18,4 @@ package enum SharedFolder {
             + path.fields(separatedBy: "/").filter { !["", "."].contains($0) }.joined(
                 separator: "/")
     }
-
-    /// Whether a mount of `path` shows files of one of the folders.
-    package static func isExposed(by path: String, among folders: [String]) -> Bool {
-        let mount = normalized(path)
-        return folders.contains { mount.lies(in: $0) || $0.lies(in: mount) }
-    }
 }

@@ -71,10 +71,21 @@ struct APIAccessTests {
     @Test func `the role submit cannot mount a shared folder as another user`() async throws {
         try await withStage(["--shared-dir", "/srv/home"]) { stage in
             try await stage.login("submit")
-            for source in ["/srv/home/bob", "/srv//./home", "/srv"] {
+            // The last may be the folder's real path, or become a link into it.
+            for source in ["/srv/home/bob", "/srv//./home", "/srv", "/srv/b"] {
                 let run = try await stage.client("-N", stage.api, "run", "-v", "\(source):/m", "id")
                 #expect(run.errors.contains("runs as its submitter"), "\(run.errors)")
             }
+            let root = try await stage.client("-N", stage.api, "run", "--rootfs", "/srv/b", "id")
+            #expect(root.errors.contains("runs as its submitter"), "\(root.errors)")
+            #expect(try await stage.client("-N", stage.api, "run", "-d", "id").code == 0)
+        }
+    }
+
+    @Test func `without shared folders the role submit needs no account for a volume`() async throws
+    {
+        try await withStage { stage in
+            try await stage.login("submit")
             let other = try await stage.client(
                 "-N", stage.api, "run", "-d", "-v", "/srv/b:/m", "id")
             #expect(other.code == 0, "\(other.errors)")

@@ -39,7 +39,7 @@ struct SubmissionRules: Sendable {
         spec.submitter = caller.name
         try caller.authorize(priority: spec.priority)
         if caller.isRestricted { try await restrict(&spec, for: caller) }
-        if caller.role == .submit, spec.account == nil, try await mountsSharedFolder(spec) {
+        if caller.role == .submit, spec.account == nil, try await mayReachSharedFolder(spec) {
             spec.account = try await account(of: caller, for: spec.options)
         }
         spec.sketches = try await driver.sketches(for: spec)
@@ -54,8 +54,7 @@ struct SubmissionRules: Sendable {
                     + "container; remove --cap-add, or ask an administrator to run the task")
         }
         try await authorizeInputs(of: spec, for: caller)
-        let usesHostFiles = !spec.volumes.isEmpty || spec.rootfs.directoryPath != nil
-        spec.account = usesHostFiles ? try await account(of: caller, for: spec.options) : nil
+        spec.account = spec.usesHostFiles ? try await account(of: caller, for: spec.options) : nil
     }
 
     /// The ID that a client chose for a new task, if it did.
@@ -88,13 +87,14 @@ struct SubmissionRules: Sendable {
         }
     }
 
-    /// Whether a task would see files in a folder that any member shares.
-    private func mountsSharedFolder(_ spec: TaskSpec) async throws -> Bool {
-        let paths = spec.volumes.map(\.source) + (spec.rootfs.directoryPath.map { [$0] } ?? [])
-        guard !paths.isEmpty else { return false }
+    /// Whether a task mounts a node's files while any member shares a folder.
+    ///
+    /// The path does not tell where it leads: the node that runs the task resolves it later, through
+    /// links that an earlier task may have made.
+    private func mayReachSharedFolder(_ spec: TaskSpec) async throws -> Bool {
+        guard spec.usesHostFiles else { return false }
         let labels = try await driver.read { $0.nodes(at: NodeDriver.now).flatMap(\.labels) }
-        let shared = SharedFolder.paths(in: labels)
-        return paths.contains { SharedFolder.isExposed(by: $0, among: shared) }
+        return !SharedFolder.paths(in: labels).isEmpty
     }
 
     /// The Unix account for a task that mounts a node's files.
@@ -104,7 +104,7 @@ struct SubmissionRules: Sendable {
         let subject =
             caller.isRestricted
             ? "a task of the role user with --volume or --rootfs runs as its submitter"
-            : "a task that mounts a shared folder runs as its submitter"
+            : "in a cluster with --shared-dir, a task with --volume or --rootfs runs as its submitter"
         var found = caller.peer
         if found == nil { found = try await UserDatabase.account(named: caller.name) }
         guard let account = found, account.user != 0 else {
@@ -128,6 +128,10 @@ struct SubmissionRules: Sendable {
             "\(subject), \(caller.name) (UID \(account.user)), without capabilities; remove "
                 + conflict)
     }
+}
+
+extension TaskSpec {
+    fileprivate var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
 }
 
 extension Caller {
