@@ -74,8 +74,10 @@ import Testing
         #expect(gpus.constraints?.contains("gpu=a100") == true)
         let whole = try spec("-p short --exclusive --mem=0")
         #expect(whole.cpus == 8 && whole.memory == 8 << 30)
-        #expect(try spec("-w n2").constraints?.first == "rack=2")
-        #expect(try spec("-x n3").constraints?.first == "partition=short")
+        #expect(try spec("-w n2").constraints?.first == "@node=n2")
+        #expect(try spec("-N1 -w n[1-2]").constraints?.first == "@node=n1,n2")
+        #expect(try spec("-x n3 --exclusive").cpus == 8)
+        #expect(try spec("-x n[2,9]").constraints?.first == "@node!=n2,n9")
         let array = try spec("-a 1-9:2%3 -t 10 --signal=B:USR1@90 --export=NONE,B=2")
         #expect(array.timeoutSeconds == nil, "it may requeue itself, so it keeps its own limit")
         #expect(try array.array?.array().parallelMax == 3)
@@ -93,7 +95,8 @@ import Testing
         ("-t 1.5", "--time"), ("--mem 1.5G", "--mem"), ("--mem 99T", "not available"),
         ("-c 0", "--cpus-per-task"), ("-p none", "invalid partition"), ("-C a|b", "--constraint"),
         ("-n4 --ntasks-per-node=2", "one node"), ("-w n[1-2]", "--nodelist"),
-        ("-x n2", "--exclude"),
+        ("-x n[1-3]", "--exclude"), ("-w n2 -x n2", "--exclude"), ("-x ./hosts", "a file"),
+        ("-w n9", "Invalid node name"), ("-p long -w n1", "--nodelist"),
         ("--gres gpu:h100:1", "gpu=h100"), ("-a 0-100001", "100001 members"),
         ("--signal=SEGV", "--signal"), ("-o /etc/x", "--output"), ("--begin x", "--begin"),
     ])

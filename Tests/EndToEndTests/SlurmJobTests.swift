@@ -58,6 +58,7 @@ struct SlurmJobTests {
             try await checkArray()
             try await checkSignalsAndCancel()
             try await checkRequeue()
+            try await checkNodeNames()
             try await checkOutsideSharedFolder()
             try await checkOtherUsersAreRefused()
         }
@@ -104,6 +105,13 @@ struct SlurmJobTests {
             + "echo $SLURM_RESTART_COUNT"
         let submit = "sbatch -QW --requeue --time 5 -o again --wrap '\(script)'"
         #expect(try await output("\(submit) && cat again") == "1")
+    }
+
+    private func checkNodeNames() async throws {
+        for (one, other) in [("node1", "node2"), ("node2", "node1")] {
+            #expect(try await output("srun -w \(one) hostname") == one)
+            #expect(try await output("srun -x \(one) hostname") == other)
+        }
     }
 
     private func checkOutsideSharedFolder() async throws {

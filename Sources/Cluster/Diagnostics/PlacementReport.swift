@@ -86,7 +86,7 @@ struct PlacementReport {
     private var missingLabel: WaitReason? {
         let reachable = reachable
         let missing = record.spec.constraints.first { label in
-            !reachable.contains { $0.labels.contains(label) }
+            NodeConstraint(label) == nil && !reachable.contains { $0.labels.contains(label) }
         }
         guard let missing else { return nil }
         let dead = members.filter { $0.state == .dead && $0.labels.contains(missing) }

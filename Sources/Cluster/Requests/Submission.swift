@@ -144,6 +144,7 @@ extension TaskSpec {
         guard checkpoint == nil, !takesCheckpoint else { return .release3 }
         guard options.network != .outbound else { return .release3 }
         guard options.hostname != ContainerOptions.nodeHostname else { return .release3 }
+        guard constraints.allSatisfy({ NodeConstraint($0) == nil }) else { return .release3 }
         guard scheduleRole == nil, notBefore == nil else { return .schedules }
         guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
         return files == nil ? .initial : .files

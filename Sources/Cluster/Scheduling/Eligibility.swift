@@ -6,6 +6,7 @@ import Model
 /// The same rules apply to this node's settings and to those that a peer advertises.
 struct Eligibility: Sendable {
     private let abilities: NodeAbilities
+    private let name: String
     private let labels: [String]
     private let capacity: Resources
     /// This node's level; `nil` for a peer, of which nobody else knows which fields it understands.
@@ -13,13 +14,15 @@ struct Eligibility: Sendable {
 
     init(_ configuration: NodeConfiguration) {
         abilities = NodeAbilities(configuration)
-        (labels, capacity) = (configuration.labels, configuration.capacity)
+        (name, labels, capacity) = (
+            configuration.name, configuration.labels, configuration.capacity
+        )
         features = configuration.features
     }
 
     private init(_ member: NodeMetadata, assuming assumption: Bool) {
         abilities = NodeAbilities(member, assuming: assumption)
-        (labels, capacity) = (member.labels, member.capacity)
+        (name, labels, capacity) = (member.name, member.labels, member.capacity)
         features = nil
     }
 
@@ -64,9 +67,14 @@ struct Eligibility: Sendable {
         }
     }
 
+    private func check(constraint: String) -> Ineligibility? {
+        guard !labels.contains(constraint) else { return nil }
+        guard let nodes = NodeConstraint(constraint) else { return .missingLabel(constraint) }
+        return nodes.admits(name) ? nil : .ruledOut(nodes)
+    }
+
     private func checkSize(_ spec: TaskSpec) -> [Ineligibility] {
-        var reasons = spec.constraints.filter { !labels.contains($0) }
-            .map(Ineligibility.missingLabel)
+        var reasons = spec.constraints.compactMap(check(constraint:))
         for entry in spec.resources.counts.entries where entry.count > capacity.counts[entry.name] {
             reasons.append(.lacksResource(entry, offered: capacity.counts[entry.name]))
         }

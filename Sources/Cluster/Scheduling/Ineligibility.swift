@@ -14,6 +14,8 @@ enum Ineligibility: Hashable, Sendable {
     case drained(state: String, reason: String)
     /// The task is constrained to a label that the node lacks.
     case missingLabel(String)
+    /// The task names other nodes, or excludes this one.
+    case ruledOut(NodeConstraint)
     /// The task requests more than the node's whole capacity.
     case tooSmall
     /// The task requests more of a named resource than the node has.
@@ -68,6 +70,7 @@ extension Ineligibility: CustomStringConvertible {
         case .unconfirmed(nil): "allows too many directories to tell other nodes which"
         case .drained(let state, let reason): "is \(state)\(reason.isEmpty ? "" : " (\(reason))")"
         case .missingLabel(let label): "does not have the label \(label)"
+        case .ruledOut(let constraint): "is ruled out by the constraint \(constraint)"
         case .tooSmall: "is too small: the task requests more than the node's total capacity"
         case .lacksResource(let wanted, offered: 0): "does not have the resource \(wanted.name)"
         case .lacksResource(let wanted, let offered):
@@ -110,6 +113,7 @@ extension Ineligibility {
         case .unconfirmed: "run 'client why' on \(node), which knows what it allows"
         case .drained: "run 'client nodes resume \(node)' when its maintenance is over"
         case .missingLabel(let label): restart(with: "--label", label)
+        case .ruledOut(let constraint): "submit the task without the constraint \(constraint)"
         case .tooSmall: "request less with --cpus and --memory (or add a larger node)"
         case .lacksResource(let wanted, _):
             "add a node that has \(wanted.count) of the resource \(wanted.name)"

@@ -175,7 +175,8 @@ package struct SpecView: Hashable, Sendable {
         TaskOption(
             "constraints", .init("constraint", value: "label=value"),
             view: \.constraints, spec: \.constraints, type: .specList(of: .assignment(of: "LABEL")),
-            help: "Run only on nodes that have this label: LABEL=VALUE."),
+            help: "Run only on nodes that have this label: LABEL=VALUE. @node=A,B allows only the "
+                + "nodes with these names, and @node!=A,B all others."),
         TaskOption(
             "files", nil, view: \.files, spec: \.files, type: .files,
             help: "Give the task a folder /work. 'inputs' is a tree stored with POST /v1/trees; "

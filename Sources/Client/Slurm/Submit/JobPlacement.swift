@@ -1,6 +1,7 @@
 import ControlAPI
+import Model
 
-/// The nodes on which a job may run, and the labels that keep it there.
+/// The nodes on which a job may run, and the constraints that keep it there.
 struct JobPlacement {
     let partition: String
     private(set) var nodes: [NodeView]
@@ -29,12 +30,9 @@ struct JobPlacement {
         if let gpuType {
             try require("gpu=\(gpuType)", for: "Invalid generic resource (gres) specification")
         }
-        if let list = arguments["nodelist"] { try keep(to: SlurmText.hosts(list), of: list) }
+        try readNodeList(arguments, among: all)
         let excluded = try SlurmText.hosts(arguments["exclude"] ?? "")
-        if nodes.contains(where: { $0.isUp && excluded.contains($0.name) }) {
-            let others = nodes.map(\.name).filter { !excluded.contains($0) }
-            try select(others, for: "--exclude \(arguments["exclude"] ?? "")")
-        }
+        try require(NodeConstraint(names: excluded, excludes: true), for: "--exclude")
     }
 
     /// Keeps the nodes that have a label; `subject` begins the error if there are none.
@@ -46,26 +44,31 @@ struct JobPlacement {
             "\(subject): no node that could run the job has the label \(label); see: client nodes")
     }
 
-    private mutating func keep(to names: [String], of list: String) throws {
-        guard names.count == 1 else {
-            throw ClientFailure("--nodelist \(list) is not supported: a job runs on one node")
+    /// With `--nodes`, the job takes that many of the listed nodes; without it, it asks for all.
+    private mutating func readNodeList(_ arguments: SlurmArguments, among all: [NodeView]) throws {
+        guard let list = arguments["nodelist"] else { return }
+        let names = try SlurmText.hosts(list)
+        if let unknown = names.first(where: { name in !all.contains { $0.name == name } }) {
+            throw ClientFailure("Invalid node name specified: \(unknown); see: sinfo -N")
         }
-        guard nodes.contains(where: { $0.name == names[0] }) else {
-            throw ClientFailure("Invalid node name specified: \(list); see: sinfo -N")
+        guard Set(names).count <= 1 || arguments.has("nodes") else {
+            throw ClientFailure(
+                "--nodelist \(list) is not supported without --nodes; add --nodes=1 for any one of them"
+            )
         }
-        if nodes.count > 1 { try select(names, for: "--nodelist \(list)") }
+        try require(NodeConstraint(names: names, excludes: false), for: "--nodelist")
     }
 
-    /// Requires a label that exactly these of the nodes have: tasks choose nodes by labels alone.
-    private mutating func select(_ names: [String], for option: String) throws {
-        let label = nodes.flatMap(\.labels).first { label in
-            nodes.allSatisfy { $0.labels.contains(label) == names.contains($0.name) }
+    private mutating func require(_ constraint: NodeConstraint, for option: String) throws {
+        guard !constraint.names.isEmpty else { return }
+        guard !constraint.names.contains(where: { $0.contains("/") }) else {
+            throw ClientFailure("\(option) with a file is not supported: list the nodes' names")
         }
-        guard let label else {
-            throw ClientFailure(
-                "\(option) is not supported unless the wanted nodes have a label that the others "
-                    + "lack; start them with --label, or use --partition")
-        }
-        try require(label, for: option)
+        nodes = nodes.filter { constraint.admits($0.name) }
+        labels.append(constraint.description)
+        guard nodes.isEmpty else { return }
+        throw ClientFailure(
+            "Requested node configuration is not available: \(option) leaves no node that could "
+                + "run the job; see: sinfo -N")
     }
 }

@@ -1,0 +1,31 @@
+/// A constraint on a node's name instead of its labels: `@node=a,b` or `@node!=a,b`.
+package struct NodeConstraint: Hashable, Sendable, CustomStringConvertible {
+    /// The nodes that it lists.
+    package let names: [String]
+    /// Whether the task must avoid them.
+    package let excludes: Bool
+
+    /// Allows only these nodes, or all others.
+    package init(names: [String], excludes: Bool) {
+        (self.names, self.excludes) = (names, excludes)
+    }
+
+    /// Reads one of a task's constraints; `nil` if that asks for a label.
+    package init?(_ constraint: String) {
+        let excludes = constraint.utf8.starts(with: Self.prefix(excludes: true).utf8)
+        let prefix = Self.prefix(excludes: excludes).utf8
+        guard constraint.utf8.starts(with: prefix) else { return nil }
+        let names = constraint.utf8.dropFirst(prefix.count).split(separator: UInt8(ascii: ","))
+        self.init(names: names.map { String(decoding: $0, as: UTF8.self) }, excludes: excludes)
+    }
+
+    /// The constraint as a task stores it.
+    package var description: String {
+        Self.prefix(excludes: excludes) + names.joined(separator: ",")
+    }
+
+    /// Whether the node with this name may run the task.
+    package func admits(_ name: String) -> Bool { names.contains(name) != excludes }
+
+    private static func prefix(excludes: Bool) -> String { excludes ? "@node!=" : "@node=" }
+}
