@@ -56,6 +56,34 @@ import Testing
         try cluster.node(0) { $0.members(of: id, in: [state]).description }
     }
 
+    private func cancel(_ number: Int, _ cluster: FileCluster) -> Refusal? {
+        cluster.reply(1, .cancelMember(ChunkID(array: id, number: number)))?.refusal
+    }
+
+    @Test func `a canceled member never starts, and the others run within the limit`() throws {
+        let cluster = try FileCluster(3)
+        let programs = try submit(.array(of: 8, parallel: 2), to: cluster)
+        // The first runs already, and one is named twice.
+        for number in [0, 2, 5, 5, 7] { #expect(cancel(number, cluster) == nil) }
+        cluster.run(for: .seconds(1))
+        try programs.finish(id)
+        #expect(try cluster.node(0) { Array($0.members(of: id, in: [.failed])) } == [3, 6, 8])
+        #expect(cluster.starts.count == 5 && programs.runningCountMax == 2)
+        #expect(cluster.state(1) == .failed)
+    }
+
+    @Test func `cancels of members neither start nor stop their array`() throws {
+        let cluster = try FileCluster(3)
+        var spec = FileCluster.array(5, on: 9)
+        spec.array?.failuresMax = 3
+        _ = try submit(spec, to: cluster)
+        #expect(cancel(0, cluster) == nil && cancel(1, cluster) == nil)
+        #expect(cancel(2, cluster)?.message.contains("--max-failures 3") == true)
+        cluster.run(for: .seconds(5))
+        #expect(try members(in: .queued, cluster) == "3-5")
+        #expect(try cluster.status(id, at: 2).state == .queued)
+    }
+
     @Test func `every chunk runs once within the limit, and its result outlives row and restart`()
         throws
     {

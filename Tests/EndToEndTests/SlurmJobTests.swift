@@ -59,6 +59,7 @@ struct SlurmJobTests {
             try await checkSignalsAndCancel()
             try await checkRequeue()
             try await checkNodeNames()
+            try await checkMembers()
             try await checkOutsideSharedFolder()
             try await checkOtherUsersAreRefused()
         }
@@ -112,6 +113,19 @@ struct SlurmJobTests {
             #expect(try await output("srun -w \(one) hostname") == one)
             #expect(try await output("srun -x \(one) hostname") == other)
         }
+    }
+
+    private func checkMembers() async throws {
+        let job = try await output(
+            "sbatch --parsable -a 1-5%1 --wrap 'until [ -e go ]; do sleep 0.1; done; "
+                + "echo $SLURM_ARRAY_TASK_ID >>ran'")
+        try await output("scancel \(job)_2 && scancel '\(job)_[4-5]'")
+        try await output("touch go")
+        let states = "COMPLETED CANCELLED COMPLETED CANCELLED CANCELLED"
+        try await eventually("only the other members have run") {
+            try await output("echo $(sacct -nXPj \(job) -o State)") == states
+        }
+        #expect(try await output("cat ran") == "1\n3")
     }
 
     private func checkOutsideSharedFolder() async throws {

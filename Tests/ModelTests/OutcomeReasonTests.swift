@@ -103,6 +103,7 @@ import Testing
             (.outOfMemory("it ran out"), "out of memory: it ran out"),
             (.inputsMissing("no node"), "could not fetch the task's input files: no node"),
             (.imageMissing(digest: "0a1b", "no node"), "the image 0a1b can't be had: no node"),
+            (.memberCanceled("on request"), "canceled while it waited: on request"),
         ] as [(OutcomeReason.Cause, String)])
     func `a cause has its released bytes`(cause: OutcomeReason.Cause, stored: String) {
         #expect(OutcomeReason(cause.text).bytes == Array(stored.utf8))

@@ -67,7 +67,7 @@ struct Scancel: SlurmProgram {
                 && filter.states.count == 2
             var jobs = [Job(task: task, part: .whole, state: JobState(task), run: task)]
             if !isWhole { jobs = try await selection(in: task, filter, list) }
-            for job in jobs {
+            for job in jobs.sorted(by: { $0.state == .pending && $1.state != .pending }) {
                 do {
                     try await reporting { try await stop(job, connection) }
                 } catch let failure as ClientFailure {
@@ -96,24 +96,50 @@ struct Scancel: SlurmProgram {
         if arguments.has("verbose") {
             Output.error("scancel: \(signal == nil ? "Terminating" : "Signaling") job \(job.id)")
         }
-        var path = APIPaths.task(job.task.id)
         switch job.part {
         case .whole where signal == nil:
-            try await connection.ask(.POST, "\(path)/cancel")
-            return
-        case .whole: break
-        case .member(let index, _) where job.state == .running: path += "_\(index)"
-        case .member, .members:
-            throw ClientFailure(
-                "a member that has not started cannot be canceled alone; cancel its array with: "
-                    + "scancel \(job.number)")
+            try await connection.ask(.POST, "\(APIPaths.task(job.task.id))/cancel")
+        case .whole: try await sendSignal(to: job.task.id, of: job, connection)
+        case .member(let index, _) where job.state == .running:
+            try await sendSignal(to: "\(job.task.id)_\(index)", of: job, connection)
+        case .member(let index, _): try await cancel(waiting: index, of: job, connection)
+        case .members(let indices):
+            guard indices.count < ArraySpec.failureLimits.upperBound else {
+                throw ClientFailure(
+                    "fewer than \(ArraySpec.failureLimits.upperBound) members can be canceled "
+                        + "without their array; cancel that with: scancel \(job.number)")
+            }
+            // The last first: under a limit on parallel members, each cancel lets a later one start.
+            _ = try await JobList(connection).each(Array(indices.reversed())) { index -> UInt32? in
+                try await cancel(waiting: index, of: job, connection)
+                return index
+            }
         }
+    }
+
+    /// Cancels a member that was waiting a moment ago.
+    private func cancel(waiting index: UInt32, of job: Job, _ connection: Connection) async throws {
+        let id = "\(job.task.id)_\(index)"
+        do {
+            try await connection.ask(.POST, "\(APIPaths.task(id))/cancel")
+        } catch let error as ServerError where error.status == 409 {
+            let state = try await JobList(connection).view(of: id).map { JobState($0) }
+            guard state != .pending else { throw error }
+            guard state == .running,
+                try JobState.set(arguments.list("state"))?.contains(.running) ?? true
+            else { return }
+            try await sendSignal(to: id, of: job, connection)
+        }
+    }
+
+    private func sendSignal(to id: String, of job: Job, _ connection: Connection) async throws {
         var number = signal ?? JobSignal.cancel
         if let signal, job.task.isSlurmJob {
             let audience: JobSignal.Audience =
                 arguments.has("full") ? .all : arguments.has("batch") ? .script : .steps
             number = try JobSignal.request(signal, for: audience)
         }
-        try await connection.ask(.POST, "\(path)/signal", SignalRequest(signal: number))
+        try await connection.ask(
+            .POST, "\(APIPaths.task(id))/signal", SignalRequest(signal: number))
     }
 }

@@ -35,6 +35,8 @@ struct ArrayProgress: Sendable {
     private var failures: [Int: Failure] = [:]
     private(set) var failedMemberCount = 0
     private(set) var lostMemberCount = 0
+    /// How many of the failed members were canceled alone.
+    private(set) var canceledCount = 0
     /// How many members are known to have failed or been lost; never too many.
     private(set) var certainFailureCount = 0
     /// The chunks below this one may start: at most `parallelMax` of them are not finished.
@@ -79,6 +81,7 @@ struct ArrayProgress: Sendable {
         close(number..<number + 1, as: ChunkEnd(outcome.kind))
         guard number < spec.chunkCount, markReadable(number) else { return false }
         guard failed.contains(number) else { return true }
+        if case .memberCanceled = outcome.reason.cause { canceledCount += 1 }
         var members = outcome.reason.outputs.failedMembers
         let all = 0..<size(of: number)
         var count = members.map { all.count(where: $0.contains) } ?? 0

@@ -112,6 +112,22 @@ struct TaskArrays: Sendable {
         return outcome
     }
 
+    /// Asks the lock to close a member, if it waits and its array may still start it.
+    mutating func cancel(member id: ChunkID, _ table: TaskTable, _ lock: LockNode) throws(Refusal)
+        -> [Action]
+    {
+        guard let array = tracked[id.array] else { throw .noSuchTask(id.array) }
+        guard !array.isStopped else { return [] }
+        let pendingCount = index.closing.values.count {
+            $0.array == id.array && $0 != id && !array.progress.closed.contains($0.number)
+        }
+        let cancel = try MemberCancel(
+            id, table, lock, failureCount: array.progress.certainFailureCount + pendingCount)
+        guard let close = cancel.close else { return [] }
+        index.closing[cancel.chunk.id] = id
+        return [.lock(close)]
+    }
+
     /// The lock has committed a task's close; returns what the table is to write.
     mutating func closedInLock(
         _ task: TaskID, _ outcome: TaskOutcome, _ token: FencingToken?, wall: WallTime,

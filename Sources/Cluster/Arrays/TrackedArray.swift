@@ -155,8 +155,10 @@ struct TrackedArray: Sendable {
     /// Whether a chunk is neither closed nor has a row.
     var hasUnbegunChunks: Bool { progress.begun.count < progress.spec.chunkCount }
 
-    /// Whether the array is open, and a chunk has started.
-    var isRunning: Bool { outcome == nil && (started != nil || !progress.finished.isEmpty) }
+    /// Whether the array is open, and a chunk has started; members can be canceled before that.
+    var isRunning: Bool {
+        outcome == nil && (started != nil || progress.finished.count > progress.canceledCount)
+    }
 
     /// Whether no chunk runs or will start.
     var isOver: Bool {

@@ -35,6 +35,8 @@ extension Node {
             try writes.cancel(
                 task, for: id, table, hasHandedOver: lifecycle.hasHandedOver,
                 hasPeers: replica.hasPeers, at: now)
+        case .cancelMember(let chunk):
+            try arrays.cancel(member: chunk, table, lock) + [.reply(id, .accepted)]
         case .cancelMatching(let filter, let submitter):
             try cancelAll(filter, of: submitter, for: id, at: now)
         case .signal(let task, let signal):

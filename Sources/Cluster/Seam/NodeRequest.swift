@@ -10,6 +10,9 @@ package enum NodeRequest: Sendable {
     indirect case submit(TaskSpec, id: TaskID?, ack: AckLevel)
     /// Wish a task to end; answered by `accepted` once the wish is on this node's disk.
     case cancel(TaskID)
+    /// Try to end a waiting member that has a chunk of its own; answered by `accepted` at once. The
+    /// chunk's status tells whether a node has claimed it first.
+    case cancelMember(ChunkID)
     /// Cancel every open task and array that matches; answered by `canceled` once that is on this
     /// node's disk.
     case cancelMatching(TaskFilter, submitter: String? = nil)

@@ -9,6 +9,8 @@ extension OutcomeReason {
         case inputsMissing(String)
         /// No node could supply the image with this short digest.
         case imageMissing(digest: String, String)
+        /// A member of an array was canceled alone, before it started.
+        case memberCanceled(String)
 
         /// The cause of an attempt that ran for longer than a spec allows.
         package init(timeoutOf spec: TaskSpec) {
@@ -22,13 +24,14 @@ extension OutcomeReason {
             case .outOfMemory(let detail): "out of memory: \(detail)"
             case .inputsMissing(let detail): "could not fetch the task's input files: \(detail)"
             case .imageMissing(let image, let detail): "the image \(image) can't be had: \(detail)"
+            case .memberCanceled(let detail): "canceled while it waited: \(detail)"
             }
         }
 
-        /// The wording for users; clients find the first two causes in it, so those stay as stored.
+        /// The wording for users; clients find causes in it, so all but an image's stay as stored.
         package var message: String {
             switch self {
-            case .timedOut, .outOfMemory, .inputsMissing: text
+            case .timedOut, .outOfMemory, .inputsMissing, .memberCanceled: text
             case .imageMissing(let image, let detail): "could not fetch image \(image): \(detail)"
             }
         }
@@ -102,7 +105,9 @@ extension OutcomeReason {
         guard !text.isEmpty else { return nil }
         let digest = String(text.split(separator: " ").dropFirst(2).first ?? "")
         let image = { Cause.imageMissing(digest: digest, $0) }
-        for make in [Cause.timedOut, Cause.outOfMemory, Cause.inputsMissing, image] {
+        for make in [
+            Cause.timedOut, Cause.outOfMemory, Cause.inputsMissing, Cause.memberCanceled, image,
+        ] {
             let start = make("").text
             if text.hasPrefix(start) { return make(String(text.dropFirst(start.count))) }
         }

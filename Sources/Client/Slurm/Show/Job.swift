@@ -55,6 +55,8 @@ enum JobState: String, CaseIterable, Sendable {
         case .failed:
             if case .timedOut = OutcomeReason(task.reason).cause {
                 self = .timeout
+            } else if case .memberCanceled = OutcomeReason(task.reason).cause {
+                self = .canceled
             } else if task.outOfMemory {
                 self = .outOfMemory
             } else {

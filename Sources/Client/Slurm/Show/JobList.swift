@@ -135,7 +135,7 @@ struct JobList: Sendable {
     }
 
     /// A task or member; `nil` if it was collected meanwhile.
-    private func view(of id: String) async throws -> TaskView? {
+    func view(of id: String) async throws -> TaskView? {
         do {
             return try await connection.ask(.GET, APIPaths.task(id), as: TaskView.self)
         } catch let error as ServerError where error.code == "not_found" {
@@ -144,7 +144,7 @@ struct JobList: Sendable {
     }
 
     /// The answers for some items, in their order.
-    private func each<Item: Sendable, Answer: Sendable>(
+    func each<Item: Sendable, Answer: Sendable>(
         _ items: [Item], _ ask: @escaping @Sendable (Item) async throws -> Answer?
     ) async throws -> [Answer] {
         try await withThrowingTaskGroup(of: (Int, Answer?).self) { group in

@@ -15,6 +15,8 @@ struct TaskController: Sendable {
     static let waitMax: Duration = .seconds(60)
     /// How long the end of a task without files is held back while its log is copied.
     private static let logCopyWaitMax: Duration = .seconds(2)
+    /// How often the lock is asked to close a member, a second apart.
+    private static let memberCancelRoundsMax = 10
     /// How many IDs one frame of a bulk cancel has.
     private static let canceledAtOnceMax = 1_024
 
@@ -139,13 +141,39 @@ struct TaskController: Sendable {
             try await driver.ask(.cancel(id), audit: context.audit)
             return .accepted
         case .member(let member):
-            throw Refusal(
-                .conflict,
-                "member \(member.name) cannot be canceled alone; cancel its array with: client "
-                    + "cancel \(member.chunk.array)"
-                    + (member.sharesChunk
-                        ? "" : ", or stop it while it runs with: client kill \(member.name)"))
+            try await cancel(member, audit: context.audit)
+            return .accepted
         }
+    }
+
+    /// Returns once the lock has closed a waiting member, so that it can never start.
+    private func cancel(_ member: ArrayMember, audit: AuditEntry?) async throws {
+        // The lock does not answer while a node holds the chunk, and that node may give it back.
+        for round in 0..<Self.memberCancelRoundsMax {
+            try await driver.ask(.cancelMember(member.chunk), audit: round == 0 ? audit : nil)
+            let chunk = try await driver.chunk(member.chunk, waitAtMost: .seconds(1)) {
+                $0.state == .running || $0.state.isTerminal || $0.isCancelRequested
+            }
+            guard let chunk else { throw Refusal.removed(member.chunk.array) }
+            if case .memberCanceled = OutcomeReason(chunk.reason).cause { return }
+            switch chunk.state {
+            case .complete, .failed, .lost:
+                throw Refusal(
+                    .conflict, "member \(member.name) has ended (\(chunk.state.rawValue))")
+            case .canceled: return
+            case _ where chunk.isCancelRequested: return
+            case .running:
+                throw Refusal(
+                    .conflict,
+                    "member \(member.name) has started; stop it with: client kill \(member.name), "
+                        + "or cancel its array with: client cancel \(member.chunk.array)")
+            case .queued, .claimed: continue
+            }
+        }
+        throw Refusal(
+            .conflict,
+            "the cancel of member \(member.name) is not confirmed: a node is about to start it, or "
+                + "the cluster has no quorum; try again, or see: client why \(member.name)")
     }
 
     /// Cancels all tasks that have some names and labels.
