@@ -104,7 +104,7 @@ import Testing
         #expect(failure { _ = try spec(line) }.contains(words))
     }
 
-    @Test(arguments: ["after:1", "aftercorr:1", "afterok:1?afterok:2", "afterok:1_2"])
+    @Test(arguments: ["after:1+5", "afterburstbuffer:1", "afterok:1?afterok:2", "afterok:1_2"])
     func `a dependency that would mean something else is refused`(text: String) {
         #expect(failure { _ = try JobDependencies(text) }.hasPrefix("--dependency"))
     }

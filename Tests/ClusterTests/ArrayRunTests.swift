@@ -84,6 +84,57 @@ import Testing
         #expect(try cluster.status(id, at: 2).state == .queued)
     }
 
+    @Test func `an array has started when its last member has`() throws {
+        let cluster = try FileCluster(3)
+        let programs = try submit(.array(of: 3, parallel: 1), to: cluster)
+        cluster.submit(2, FileCluster.plain(after: [Dependency(on: id, .start)]))
+        for expected in [TaskState.queued, .running] {
+            try programs.finishRunning()
+            cluster.run(for: .seconds(5))
+            #expect(cluster.state(2) == expected)
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `a member runs only if its counterpart is complete`(isStopped: Bool) throws {
+        let cluster = try FileCluster(3)
+        var first = TaskSpec.array(of: 4, parallel: 1)
+        if isStopped { first.array?.failuresMax = 1 }
+        let programs = try submit(first, to: cluster)
+        // The parent has no fifth member.
+        var second = TaskSpec.array(of: 5)
+        second.dependencies = [Dependency(on: id, .member)]
+        cluster.submit(2, second)
+        let next = FileCluster.task(2)
+        try programs.finish(next) { $0 == 1 ? [0] : [] }
+        let complete = try cluster.node(0) { Array($0.members(of: next, in: [.complete])) }
+        #expect(complete == (isStopped ? [1] : [1, 3, 4]))
+        #expect(cluster.starts.count == (isStopped ? 3 : 7) && cluster.state(2) == .failed)
+    }
+
+    @Test func `members wait for a summary that arrives after their parent's close`() throws {
+        let cluster = try FileCluster(3)
+        _ = try submit(FileCluster.array(1, on: 9), to: cluster)
+        var second = TaskSpec.array(of: 1)
+        second.dependencies = [Dependency(on: id, .member)]
+        cluster.submit(2, second)
+        let wall = WallTime(milliseconds: 0)
+        let events: [TableEvent] = [
+            .close(id, TaskOutcome(kind: .failed), token: nil, wall: wall),
+            .closeChunk(
+                ChunkID(array: id, number: 0), TaskOutcome(kind: .complete), token: nil, wall: wall),
+            .fold(id),
+        ]
+        var verdicts: [DependencyVerdict?] = []
+        cluster.drive(0) { node, emit in
+            for event in events {
+                node.table(event, at: cluster.now, emit: emit)
+                verdicts.append(node.table.record(FileCluster.task(2)).map(node.gate.verdict))
+            }
+        }
+        #expect(verdicts == [.waiting, .waiting, .met])
+    }
+
     @Test func `every chunk runs once within the limit, and its result outlives row and restart`()
         throws
     {

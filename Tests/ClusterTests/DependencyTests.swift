@@ -26,6 +26,8 @@ import Testing
             ([Dependency(on: PartNames(array: array).id(ofChunk: 0))], "depend on the array"),
             ([Dependency(on: parent, upload: "")], "leaves no files"),
             ([Dependency(on: array, .any, upload: "")], "unless it succeeds"),
+            ([Dependency(on: array, .start, upload: "")], "before it has ended"),
+            ([Dependency(on: array, .member)], "both tasks must be arrays"),
             (Array(repeating: Dependency(on: parent), count: 4_097), "more than 4096"),
         ]
         for (dependencies, cause) in cases {
@@ -57,6 +59,24 @@ import Testing
         cluster.run(for: .seconds(10))
         #expect(cluster.submit(2, after(1))?.refusal == nil)
         #expect(try cluster.add(.files)?.refusal?.code == .conflict)
+    }
+
+    @Test(arguments: [Int32(0), 1])
+    func `a task follows the start of its parent, or its cancel`(code: Int32) throws {
+        let cluster = try FileCluster(3)
+        _ = try cluster.launch(FileCluster.plain(), as: parent)
+        cluster.submit(2, after(1))
+        cluster.submit(3, after(2, .start))
+        cluster.submit(4, after(1, .start))
+        cluster.run(for: .seconds(5))
+        #expect((2...4).map { cluster.state($0) } == [.queued, .queued, .running])
+        #expect(
+            try cluster.status(FileCluster.task(3), at: 1).waitsFor?.hasSuffix("to start") == true)
+        try cluster.finish(parent, code: code)
+        cluster.run(for: .seconds(5))
+        #expect(cluster.state(2) == (code == 0 ? .running : .canceled))
+        #expect(cluster.state(3) == .running)
+        #expect(after(1, .start).requiredFeatures == .release3)
     }
 
     @Test(arguments: [TaskState.complete, .failed, .canceled])

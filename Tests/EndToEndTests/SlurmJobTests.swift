@@ -120,12 +120,19 @@ struct SlurmJobTests {
             "sbatch --parsable -a 1-5%1 --wrap 'until [ -e go ]; do sleep 0.1; done; "
                 + "echo $SLURM_ARRAY_TASK_ID >>ran'")
         try await output("scancel \(job)_2 && scancel '\(job)_[4-5]'")
-        try await output("touch go")
+        let next = try await output("sbatch --parsable -a 1-5 -d aftercorr:\(job) --wrap true")
+        // The first job ends only when the one that waits for its start has run.
+        let first = try await output(
+            "sbatch --parsable --wrap 'until [ -e go ]; do sleep 0.1; done'")
+        try await output("sbatch -d after:\(first) --wrap 'touch go'")
         let states = "COMPLETED CANCELLED COMPLETED CANCELLED CANCELLED"
         try await eventually("only the other members have run") {
             try await output("echo $(sacct -nXPj \(job) -o State)") == states
         }
         #expect(try await output("cat ran") == "1\n3")
+        try await eventually("only their counterparts have run") {
+            try await output("echo $(sacct -nXPj \(next) -o State)") == states
+        }
     }
 
     private func checkOutsideSharedFolder() async throws {

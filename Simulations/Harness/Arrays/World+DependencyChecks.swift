@@ -17,6 +17,7 @@ extension World {
             case .success: count(.startedAfterSuccess)
             case .any: count(.startedAfterAny)
             case .failure: count(.startedAfterFailure)
+            case .start, .member: break
             }
             if arrayChecker.ledgers[dependency.parent] != nil { count(.startedAfterArray) }
             if job.spec.array != nil { count(.dependentChunkStarted) }

@@ -70,5 +70,7 @@ extension TaskView {
 
 extension DependencyStatusView {
     /// What the parent must do, as a verb.
-    var awaitedEnd: String { ["success": "complete", "failure": "fail"][condition] ?? "end" }
+    var awaitedEnd: String {
+        ["success": "complete", "failure": "fail", "start": "start"][condition] ?? "end"
+    }
 }

@@ -19,12 +19,24 @@ struct DependencyArguments: ParsableArguments {
         help: ArgumentHelp(
             "Start when these tasks have failed or were lost. Repeatable.", valueName: "tasks"))
     var afterFailure: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Start when these tasks have started or ended. Repeatable.", valueName: "tasks"))
+    var afterStart: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Start when these arrays have ended, and run only the members whose index is complete "
+                + "in them. Repeatable.", valueName: "arrays"))
+    var afterMember: [String] = []
 
     /// Sets the dependencies, also those of `--upload-from`, with the parents as the user named them.
     func read(into spec: inout SpecView, uploads: [String]) throws {
-        let all =
+        var all =
             try Self.parse(after, "--after", nil) + Self.parse(afterAny, "--after-any", "any")
-            + Self.parse(afterFailure, "--after-failure", "failure") + uploads.map(Self.upload)
+            + Self.parse(afterFailure, "--after-failure", "failure")
+        all += try Self.parse(afterStart, "--after-start", "start")
+        all += try Self.parse(afterMember, "--after-member", "member")
+        all += try uploads.map(Self.upload)
         spec.dependencies = all.isEmpty ? nil : all
     }
 
@@ -65,8 +77,9 @@ struct DependencyArguments: ParsableArguments {
             }
             guard !uploads.isEmpty else { continue }
             let parent = try await connection.findTask(wait.task)
-            guard parent.spec?.checkpoint != nil, parent.array == nil else {
-                guard wait.condition == "any" else { continue }
+            guard parent.spec?.checkpoint != nil, parent.array == nil, wait.condition != "start"
+            else {
+                guard wait.condition != "failure" else { continue }
                 Output.error(
                     "client: task \(wait.task) must still complete, since --upload-from takes files "
                         + "from a failed parent only if that is a single task with --checkpoint")

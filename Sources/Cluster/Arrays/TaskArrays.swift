@@ -104,9 +104,12 @@ struct TaskArrays: Sendable {
     }
 
     /// How a granted chunk fails without being tried; `nil` for every task that may be able to start.
-    mutating func failure(of record: TaskRecord, at now: Instant) -> TaskOutcome? {
+    mutating func failure(of record: TaskRecord, _ table: TaskTable, at now: Instant)
+        -> TaskOutcome?
+    {
         guard let chunk = record.spec.chunk,
-            let outcome = tracked[chunk.array]?.startFailures.outcome(at: now)
+            let outcome = record.spec.unmetMemberCondition(table)
+                ?? tracked[chunk.array]?.startFailures.outcome(at: now)
         else { return nil }
         index.closing[record.id] = ChunkID(array: chunk.array, number: chunk.number)
         return outcome

@@ -202,11 +202,8 @@ struct TrackedArray: Sendable {
 
     /// Whether the array was closed for a dependency that can never be met.
     ///
-    /// Only that close of a canceled array has a reason. It needs no closes of chunks, since no node
-    /// can have started one.
-    private var wasNeverRunnable: Bool {
-        outcome.map { $0.kind == .canceled && !$0.reason.isEmpty } ?? false
-    }
+    /// It needs no closes of chunks, since no node can have started one.
+    private var wasNeverRunnable: Bool { outcome?.isOfUnrunnableArray ?? false }
 
     /// How an array that is over has ended.
     private var finalOutcome: TaskOutcome {

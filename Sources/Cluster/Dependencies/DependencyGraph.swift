@@ -2,8 +2,8 @@ import Model
 
 /// The verdict of every open task and array that has dependencies, kept up with the table.
 ///
-/// Only committed outcomes count, so a node that knows less starts a task later, never wrongly. Each
-/// edge is decided once, whatever the number of parents or dependents.
+/// Only starts and committed outcomes count, so a node that knows less starts a task later, never
+/// wrongly. Each edge is decided once, whatever the number of parents or dependents.
 struct DependencyGraph: Sendable {
     /// What a change of the table has caused.
     struct Changes {
@@ -32,11 +32,15 @@ struct DependencyGraph: Sendable {
         var needsSuccess = false
         var needsFailure = false
         var needsOutputs = false
+        var needsEnd = false
+        var needsMembers = false
 
         mutating func add(_ dependency: Dependency) {
             if dependency.condition == .success { needsSuccess = true }
             if dependency.condition == .failure { needsFailure = true }
             if dependency.upload != nil { needsOutputs = true }
+            if dependency.condition != .start { needsEnd = true }
+            if dependency.condition == .member { needsMembers = true }
         }
 
         func isMet(by kind: TaskOutcome.Kind) -> Bool {
@@ -55,6 +59,10 @@ struct DependencyGraph: Sendable {
     private var unknown: [TaskID: BirthDot] = [:]
     /// Arrays that have ended, and whose remaining edges wait for the results of their chunks.
     private var lackingResults: Set<TaskID> = []
+    /// Those with an edge that waits only for their summary.
+    private var lackingEnds: Set<TaskID> = []
+    /// The parents with an edge that waits for their start.
+    private var awaitedStarts: Set<TaskID> = []
 
     init(mutation: NodeMutation?) {
         self.mutation = mutation
@@ -65,6 +73,7 @@ struct DependencyGraph: Sendable {
     /// A record has changed, or was collected.
     mutating func update(_ task: TaskID, _ record: TaskRecord?, _ table: TaskTable) -> Changes {
         var changes = Changes()
+        decideStart(of: record?.spec.owningArray ?? task, table, &changes)
         if let array = record?.spec.owningArray {
             if lackingResults.contains(array) { decideEdges(of: array, table, &changes) }
             return changes
@@ -141,6 +150,7 @@ struct DependencyGraph: Sendable {
         for dependency in dependencies {
             let parent = dependency.parent
             guard let edge = edges[parent]?[task] else { continue }
+            if !edge.needsEnd { awaitedStarts.insert(parent) }
             guard let record = table.record(parent) else {
                 let isCollected = dependency.birth.map { table.isCollected($0) } ?? false
                 if isCollected || mutation.isOn(.takesUnknownParentAsCollected) {
@@ -152,7 +162,9 @@ struct DependencyGraph: Sendable {
             }
             if let kind = endKind(of: record) {
                 let hasResults = !edge.needsOutputs || hasResults(record, table)
-                parentEnded(parent, as: kind, hasResults: hasResults, for: task, &changes)
+                parentEnded(record, as: kind, hasResults: hasResults, for: task, table, &changes)
+            } else if !edge.needsEnd {
+                decideStart(of: parent, table, &changes)
             } else if edge.needsSuccess, case .never(_, _, let origin) = dependents[parent]?.state {
                 decide(task, .never(parent: parent, .canceled, origin: origin), &changes)
             }
@@ -190,21 +202,36 @@ struct DependencyGraph: Sendable {
         mutation.isOn(.importsPartOfOutputs) || ParentOutputs.areKnown(of: parent, table)
     }
 
+    private mutating func decideStart(
+        of parent: TaskID, _ table: TaskTable, _ changes: inout Changes
+    ) {
+        guard awaitedStarts.contains(parent), let record = table.record(parent),
+            ParentProgress(parent: record, table: table).hasStarted
+        else { return }
+        awaitedStarts.remove(parent)
+        for task in edges[parent]?.filter({ !$0.value.needsEnd }).keys.sorted() ?? [] {
+            meetEdge(from: parent, to: task, &changes)
+        }
+    }
+
     private mutating func decideEdges(
         of parent: TaskID, _ table: TaskTable, _ changes: inout Changes
     ) {
         guard let record = table.record(parent), let kind = endKind(of: record) else { return }
         let hasResults = hasResults(record, table)
-        guard hasResults || !lackingResults.contains(parent) else { return }
+        guard hasResults || !lackingResults.contains(parent) || lackingEnds.contains(parent) else {
+            return
+        }
         for task in edges[parent]?.keys.sorted() ?? [] {
-            parentEnded(parent, as: kind, hasResults: hasResults, for: task, &changes)
+            parentEnded(record, as: kind, hasResults: hasResults, for: task, table, &changes)
         }
     }
 
     private mutating func parentEnded(
-        _ parent: TaskID, as kind: TaskOutcome.Kind, hasResults: Bool, for task: TaskID,
-        _ changes: inout Changes
+        _ record: TaskRecord, as kind: TaskOutcome.Kind, hasResults: Bool, for task: TaskID,
+        _ table: TaskTable, _ changes: inout Changes
     ) {
+        let parent = record.id
         guard let edge = edges[parent]?[task] else { return }
         guard edge.isMet(by: kind) else {
             removeEdge(from: parent, to: task)
@@ -214,6 +241,14 @@ struct DependencyGraph: Sendable {
             lackingResults.insert(parent)
             return
         }
+        guard !edge.needsMembers || ParentProgress(parent: record, table: table).areEndsKnown else {
+            lackingEnds.insert(parent)
+            return
+        }
+        meetEdge(from: parent, to: task, &changes)
+    }
+
+    private mutating func meetEdge(from parent: TaskID, to task: TaskID, _ changes: inout Changes) {
         removeEdge(from: parent, to: task)
         dependents[task]?.awaitedCount -= 1
         if dependents[task]?.awaitedCount == 0 { decide(task, .met, &changes) }
@@ -248,5 +283,7 @@ struct DependencyGraph: Sendable {
         edges[parent] = nil
         unknown[parent] = nil
         lackingResults.remove(parent)
+        lackingEnds.remove(parent)
+        awaitedStarts.remove(parent)
     }
 }

@@ -21,7 +21,10 @@ struct DependencyReport {
         let wasMet = record.latestAttempt != nil || gate.verdict(of: record) == .met
         return record.spec.dependencies.map { dependency in
             let parent = table.record(dependency.parent)
-            let isMet = parent?.outcome.map { dependency.condition.isMet(by: $0.kind) }
+            let isMet =
+                dependency.condition == .start
+                ? parent.map { ParentProgress(parent: $0, table: table).hasStarted }
+                : parent?.outcome.map { dependency.condition.isMet(by: $0.kind) }
             return DependencyStatus(
                 dependency: dependency, parentState: parent.map(arrays.state),
                 isMet: isMet ?? wasMet, parentName: parent?.spec.name,
@@ -72,7 +75,8 @@ struct DependencyReport {
         let verb =
             switch dependency.condition {
             case .success: "succeed"
-            case .any: "end"
+            case .any, .member: "end"
+            case .start: "start"
             case .failure: "fail"
             }
         return "for task \(name) to \(verb)"

@@ -19,11 +19,22 @@ extension TaskSpec {
             if let known {
                 spec.dependencies[index].birth = known.dependencies.dropFirst(index).first?.birth
             } else {
-                spec.dependencies[index].birth = try dependency.checkedParent(of: task, table).birth
+                let parent = try dependency.checkedParent(of: task, table)
+                if dependency.condition == .member { try checkMembersMatch(parent) }
+                spec.dependencies[index].birth = parent.birth
             }
             if dependency.upload != nil, spec.files == nil { spec.files = TaskFiles(inputs: nil) }
         }
         return spec
+    }
+
+    /// Chunks start and end as a whole, so only those of one member can be matched.
+    private func checkMembersMatch(_ parent: TaskRecord) throws(Refusal) {
+        guard array?.chunkSize != 1 || parent.spec.array?.chunkSize != 1 else { return }
+        throw Refusal(
+            .invalid,
+            "can't match members with those of task \(parent.id): both tasks must be arrays with "
+                + "--chunk 1; use --after to wait for all of it")
     }
 
     /// Refuses to take files from a retry while a member would give the task only the retry's own.
@@ -64,6 +75,9 @@ extension Dependency {
         }
         guard let upload else { return record }
         let refused = "can't upload from task \(parent)"
+        guard condition != .start else {
+            throw Refusal(.invalid, "\(refused) before it has ended; use another condition")
+        }
         guard condition == .success || record.spec.checkpoint != nil && record.spec.array == nil
         else {
             throw Refusal(

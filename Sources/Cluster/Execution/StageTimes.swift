@@ -24,7 +24,9 @@ enum StageTimes {
         else { return [] }
         var ready = max(record.submitted, record.spec.notBefore ?? record.submitted)
         for dependency in record.spec.dependencies {
-            ready = max(ready, table.record(dependency.parent)?.closed ?? ready)
+            let parent = table.record(dependency.parent)
+            let started = dependency.condition == .start ? parent?.latestAttempt?.started : nil
+            ready = max(ready, started ?? parent?.closed ?? ready)
         }
         return report(.queue, of: allocation.id, allocation.claimed - ready)
     }

@@ -145,6 +145,8 @@ extension TaskSpec {
         guard options.network != .outbound else { return .release3 }
         guard options.hostname != ContainerOptions.nodeHostname else { return .release3 }
         guard constraints.allSatisfy({ NodeConstraint($0) == nil }) else { return .release3 }
+        guard !dependencies.contains(where: { $0.condition == .start || $0.condition == .member })
+        else { return .release3 }
         guard scheduleRole == nil, notBefore == nil else { return .schedules }
         guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
         return files == nil ? .initial : .files

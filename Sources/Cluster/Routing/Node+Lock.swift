@@ -84,7 +84,7 @@ extension Node {
         let record = arrays.granted(claim.task, table, at: now)
         schedules.changed(claim.task, table)
         let run = schedules.use(ofClaimOn: record, count, table, scheduleContext(at: now))
-        let failure = run.outcome ?? record.flatMap { arrays.failure(of: $0, at: now) }
+        let failure = run.outcome ?? record.flatMap { arrays.failure(of: $0, table, at: now) }
         let isUsable =
             lifecycle.takesWork && lock.session?.id == session
             && gate.mayUseGrant(for: record) && run.isUsable

@@ -4,7 +4,7 @@ package import Model
 package struct DependencyView: Codable, Hashable, Sendable {
     /// The parent's ID; in a request, also a unique prefix or suffix.
     package var task: String
-    /// `success`, `any` or `failure`; `success` when absent.
+    /// `success`, `any`, `failure`, `start` or `member`; `success` when absent.
     package var condition: String?
     /// The path in the parent's outputs that becomes an input; empty for all of them.
     package var upload: String?
@@ -28,7 +28,8 @@ package struct DependencyView: Codable, Hashable, Sendable {
         guard let parent = TaskID(task) else { throw InvalidInput("\(task) is not a task ID") }
         let name = condition ?? Dependency.Condition.success.name
         guard let condition = Dependency.Condition.allCases.first(where: { $0.name == name }) else {
-            throw InvalidInput("\(name) is not a condition; use success, any or failure")
+            throw InvalidInput(
+                "\(name) is not a condition; use start, member, success, any or failure")
         }
         if let upload, !upload.isEmpty { try FilesView.check(upload, as: "path to upload") }
         return Dependency(on: parent, condition, upload: upload)
@@ -39,7 +40,7 @@ package struct DependencyView: Codable, Hashable, Sendable {
 package struct DependencyStatusView: Codable, Hashable, Sendable {
     /// The parent's ID.
     package var task: String
-    /// `success`, `any` or `failure`.
+    /// `success`, `any`, `failure`, `start` or `member`.
     package var condition: String
     /// The path in the parent's outputs that becomes an input; empty for all of them.
     package var upload: String?
@@ -73,6 +74,8 @@ extension Dependency.Condition {
         case .success: "success"
         case .any: "any"
         case .failure: "failure"
+        case .start: "start"
+        case .member: "member"
         }
     }
 }

@@ -1,6 +1,6 @@
-/// A task or array whose end another task waits for.
+/// A task or array that another task waits for.
 package struct Dependency: Hashable, Sendable {
-    /// Which ends of the parent let the dependent start.
+    /// What the parent must do to let the dependent start.
     package enum Condition: UInt8, Sendable, CaseIterable {
         /// It is complete.
         case success = 1
@@ -8,12 +8,17 @@ package struct Dependency: Hashable, Sendable {
         case any = 2
         /// It has failed or was lost.
         case failure = 3
+        /// It has started or ended; for an array, every chunk has.
+        case start = 4
+        /// It has ended, and each member of the dependent needs the success of the parent's member
+        /// with its index.
+        case member = 5
 
         /// Whether a parent that ended so lets the dependent start.
         package func isMet(by kind: TaskOutcome.Kind) -> Bool {
             switch self {
             case .success: kind == .complete
-            case .any: true
+            case .any, .start, .member: true
             case .failure: kind == .failed || kind == .lost
             }
         }

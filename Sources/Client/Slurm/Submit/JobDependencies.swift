@@ -9,6 +9,7 @@ struct JobDependencies {
     /// The option of `client run` for each of Slurm's conditions.
     private static let conditions = [
         "afterok": "--after", "afterany": "--after-any", "afternotok": "--after-failure",
+        "after": "--after-start", "aftercorr": "--after-member",
     ]
 
     init(_ text: String) throws {
@@ -16,6 +17,7 @@ struct JobDependencies {
             ClientFailure("--dependency \(text) is not supported: \(advice)")
         }
         guard !text.contains("?") else { throw refusal("all conditions must hold; use commas") }
+        guard !text.contains("+") else { throw refusal("for a delay, use --begin or sleep") }
         for item in text.fields(separatedBy: ",") where !item.isEmpty {
             guard item != "singleton" else {
                 isSingleton = true
@@ -23,7 +25,7 @@ struct JobDependencies {
             }
             let words = (UInt32(item) == nil ? item : "afterany:\(item)").fields(separatedBy: ":")
             guard let option = Self.conditions[words[0]] else {
-                throw refusal("use afterok, afterany, afternotok or singleton")
+                throw refusal("use after, afterok, afterany, afternotok, aftercorr or singleton")
             }
             guard words.count > 1, !words.contains("") else {
                 throw ClientFailure("Job dependency problem: \(item) lacks a job ID")
@@ -39,13 +41,23 @@ struct JobDependencies {
     ///
     /// A job that `sendsFolder` also gets the files of the parents that must succeed, which it would
     /// find in a shared folder.
-    func runOptions(name: String, submitter: String?, sendsFolder: Bool, _ connection: Connection)
+    func runOptions(
+        name: String, submitter: String?, isArray: Bool, sendsFolder: Bool, _ connection: Connection
+    )
         async throws -> [String]
     {
         var options: [String] = []
-        for (job, option) in parents {
+        for (job, wanted) in parents {
             guard let task = try await job.task(connection) else {
                 throw ClientFailure("Job dependency problem: there is no job \(job.number)")
+            }
+            // As in Slurm, a job without a counterpart needs the success of the whole parent.
+            let lacksMembers = wanted == "--after-member" && (!isArray || task.array == nil)
+            let option = lacksMembers ? "--after" : wanted
+            if sendsFolder, option == "--after-member", task.spec?.files != nil {
+                throw ClientFailure(
+                    "--dependency aftercorr is not supported outside a shared folder: the members "
+                        + "would lack the files of job \(job.number); use afterok")
             }
             let takesFiles = sendsFolder && option == "--after" && task.spec?.files != nil
             options.append("\(takesFiles ? "--upload-from" : option)=\(task.id)")

@@ -29,9 +29,8 @@ struct JobSubmission {
             throw ClientFailure("cannot enter \(folder.path): \(String(cString: strerror(errno)))")
         }
         let parents = try await dependencies.runOptions(
-            name: plan.name, submitter: origin.access.name, sendsFolder: !folder.isShared,
-            connection
-        )
+            name: plan.name, submitter: origin.access.name, isArray: arguments.has("array"),
+            sendsFolder: !folder.isShared, connection)
         run = try RunCommand.parse(plan.runLine(adding: runOptions + parents))
         run.chosenID = try await JobID.newTask(connection)
         guard !folder.isShared else { return }

@@ -125,13 +125,13 @@ struct TaskRetry: Sendable {
         }
     }
 
-    /// The dependencies that are still open, or that supply files.
+    /// The dependencies that are still open, that supply files, or that decide which members run.
     private static func remainingDependencies(of task: TaskStatus) throws(Refusal) -> [Dependency] {
         // A task starts only when all are met, which holds after its parents are collected too.
         var remaining: [Dependency] = []
         for status in task.dependencies {
             let (dependency, isMet) = (status.dependency, status.isMet || task.hasRun)
-            if isMet, dependency.upload == nil { continue }
+            if isMet, dependency.upload == nil, dependency.condition != .member { continue }
             guard let state = status.parentState else {
                 throw Refusal(
                     .conflict,
