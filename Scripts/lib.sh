@@ -147,11 +147,47 @@ try_phase() {
     [ -z "${MAGPIE_PHASE_TIMES:-}" ] || echo "$line" >>"$MAGPIE_PHASE_TIMES"
 }
 
-# Lists the phases that have failed, and fails if there are any.
+# try_tests NAME COMMAND: a phase of tests. MAGPIE_PHASE_TIMES also remembers which of them have failed.
+try_tests() {
+    try_phase "$1" note_failed_tests "${@:2}"
+}
+
+# The output goes through a file, since a process that a test has left behind would keep a pipe open.
+note_failed_tests() {
+    local log status=0
+    log=$(mktemp)
+    "$@" >>"$log" 2>&1 &
+    tail -n +1 -s 0.2 -f --pid $! "$log"
+    wait $! || status=$?
+    [ "$status" -eq 0 ] || failed_tests "$log" | sed -E 's/^(.{0,400}).*/> \1/' >>"$MAGPIE_PHASE_TIMES"
+    rm -f "$log"
+    return "$status"
+}
+
+# failed_tests LOG: prints the first issue of each failed test, or else the end of LOG.
+#
+# It knows the lines of Swift Testing, of a crash, of pytest and of `check` in harness.sh.
+failed_tests() {
+    awk -v shown_max=8 '
+        is_shown && /^↳/ { print }
+        { is_shown = 0 }
+        /^✘ .* recorded an issue|Fatal error|Program crashed|^(FAILED|ERROR) / {
+            name = $0
+            sub(/ recorded an issue.*/, "", name)
+            if (!seen[name]++ && ++count <= shown_max) { print; is_shown = 1 }
+        }
+        END {
+            if (count > shown_max) print "and " count - shown_max " more"
+            exit !count
+        }' "$1" || tail -n 5 "$1"
+}
+
+# Lists the tests and phases that have failed, and fails if there are any.
 list_failed_phases() {
     local failed
     failed=$(sed -n 's/^ *[0-9]* min [0-9]* s\(.*: FAILED with exit code\)/\1/p' "$MAGPIE_PHASE_TIMES") || return
     [ -n "$failed" ] || return 0
+    awk 'sub(/^> /, "  ") { if (!count++) print "== failed tests"; print }' "$MAGPIE_PHASE_TIMES"
     printf '== failed phases\n%s\n' "$failed"
     return 1
 }

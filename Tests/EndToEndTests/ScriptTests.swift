@@ -46,6 +46,31 @@ import Testing
         #expect(result.output.hasSuffix(list), "\(result)")
     }
 
+    @Test func `the summary has the first issue of each failed test`() async throws {
+        let result = try await run(
+            """
+            MAGPIE_PHASE_TIMES=$PWD/times
+            issues() { printf '✘ Test %s recorded an issue at %s\\n' a 1 a 2 b 3; echo '↳ why'; false; }
+            many() { seq -f 'FAILED %g' 9; false; }
+            try_tests first issues
+            try_tests second echo "FAILED as expected"
+            try_tests third sh -c 'echo last words >&2; exit 4'
+            try_tests fourth many
+            list_failed_phases
+            """)
+        let list = """
+            == failed tests
+              ✘ Test a recorded an issue at 1
+              ✘ Test b recorded an issue at 3
+              ↳ why
+              last words
+              FAILED 1
+            """
+        #expect(result.code == 1 && result.output.contains(list), "\(result)")
+        #expect(result.output.contains("  FAILED 8\n  and 1 more\n== failed phases\n"))
+        #expect(result.output.contains("issue at 2") && result.output.contains("exit code 4"))
+    }
+
     @Test func `a failed build ends the script`() async throws {
         let result = try await run("phase build false; echo went on")
         #expect(result.code == 1 && !result.output.contains("went on"))
