@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future as BaseFuture
 from typing import Any
 
-import joblib
 from joblib.parallel import ParallelBackendBase
 
 from ._options import Option
@@ -118,7 +117,3 @@ class Backend(ParallelBackendBase):  # type: ignore[misc]
             count = math.ceil(len(waiting) / size)
             dealt = [item for first in range(count) for item in waiting[first::count]]
             self._executor.start([call for call, _ in dealt], [future for _, future in dealt], size)
-
-
-def register() -> None:
-    joblib.register_parallel_backend("magpie", Backend)
