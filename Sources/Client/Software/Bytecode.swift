@@ -10,28 +10,33 @@ enum Bytecode {
     ///
     /// Source: PEP 552, "Deterministic pycs", for the header.
     private static let script = #"""
-        import importlib.util, os, py_compile, shutil, struct, sys, warnings
+        import functools, importlib.util, os, py_compile, struct, sys, warnings
 
-        def is_current(compiled: str, source: os.stat_result) -> bool:
+        make_folder = functools.lru_cache(None)(functools.partial(os.makedirs, exist_ok=True))
+
+        def read_current(compiled: str, source: os.stat_result, is_whole: bool) -> bytes:
             flags = struct.pack("<I", 0) if sys.version_info >= (3, 7) else b""
             stamp = struct.pack("<II", int(source.st_mtime) % 2**32, source.st_size % 2**32)
             header = importlib.util.MAGIC_NUMBER + flags + stamp
             try:
-                with open(compiled, "rb") as file:
-                    return file.read(len(header)) == header
+                with open(compiled, "rb", buffering=0) as file:
+                    content = file.read(-1 if is_whole else len(header))
             except OSError:
-                return False
+                return b""
+            return content if content.startswith(header) else b""
 
-        def update(source: str, target: str) -> None:
+        def update(source: str, own: str, target: str) -> None:
             if not (os.path.isfile(source) and os.access(source, os.R_OK)):
                 return
             status = os.stat(source)
-            if is_current(target, status):
+            if target in cached and read_current(target, status, False):
                 return
-            os.makedirs(os.path.dirname(target), exist_ok=True)
-            own = importlib.util.cache_from_source(source)
-            if is_current(own, status):
-                shutil.copy(own, target + ".new")
+            make_folder(target.rpartition("/")[0])
+            content = read_current(own, status, True)
+            if content:
+                with open(target + ".new", "wb", buffering=8192) as file:
+                    os.fchmod(file.fileno(), os.stat(own).st_mode)
+                    file.write(content)
                 os.replace(target + ".new", target)
             else:
                 try:
@@ -45,18 +50,23 @@ enum Bytecode {
         os.umask(0o022)
         with open(listing, "rb") as file:
             names = [os.fsdecode(name) for name in file.read().split(b"\0") if name]
-        jobs = [(f"{top}/{n}", importlib.util.cache_from_source(f"{cache}/{n}")) for n in names]
-        targets = {target for _, target in jobs}
+        pairs = zip(names, map(importlib.util.cache_from_source, names))
+        jobs = [(f"{top}/{py}", f"{top}/{pyc}", f"{cache}/{pyc}") for py, pyc in pairs]
+        targets, cached = {job[2] for job in jobs}, set()
         os.makedirs(cache, exist_ok=True)
         for folder, _, files in os.walk(cache, topdown=False):
-            for stale in {f"{folder}/{name}" for name in files} - targets:
+            found = {f"{folder}/{name}" for name in files}
+            cached |= found
+            for stale in found - targets:
                 os.remove(stale)
             if folder != cache and not os.listdir(folder):
                 os.rmdir(folder)
         for worker in range(int(cores)):
             if os.fork() == 0:
-                for source, target in jobs[worker :: int(cores)]:
-                    update(source, target)
+                # Runs of neighbours, so that the workers seldom wait for one folder's lock.
+                for first in range(32 * worker, len(jobs), 32 * int(cores)):
+                    for job in jobs[first : first + 32]:
+                        update(*job)
                 sys.exit()
         sys.exit(any([os.wait()[1] for _ in range(int(cores))]))
         """#
