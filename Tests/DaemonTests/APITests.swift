@@ -219,7 +219,8 @@ import Testing
                 ("name=nightly&label=team%3Dc", [second]), ("name=none", []),
             ] {
                 let list = try await api.ask(.GET, "/v1/tasks?\(query)").value([TaskView].self)
-                #expect(list.map(\.id) == found, "\(query)")
+                // The list is in order of IDs, which is random within a millisecond.
+                #expect(list.map(\.id) == found.sorted(), "\(query)")
                 #expect(list.allSatisfy { $0.spec == nil })
             }
             let answer = try await api.ask(.GET, "/v1/tasks/\(first)")

@@ -10,7 +10,7 @@ import Testing
 struct AnswerTests {
     /// Opens two nodes, of which the first one has called the second, and closes them in the end.
     private func withCall(
-        limits: StreamLimits = StreamLimits(),
+        limits: StreamLimits = .patient,
         standing: @escaping @Sendable (NodeID) -> StreamStanding = { .member($0) },
         _ body: (_ here: StreamPeer, _ there: StreamPeer) async throws -> Void
     ) async throws {
@@ -116,7 +116,7 @@ struct AnswerTests {
     }
 
     @Test func `a connection that may be closed soon is not used for answers`() async throws {
-        var limits = StreamLimits()
+        var limits = StreamLimits.patient
         limits.idleTime = .zero
         limits.sweepTime = .hours(1)
         try await withCall(limits: limits) { here, there in

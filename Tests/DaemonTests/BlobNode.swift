@@ -13,6 +13,15 @@ import Testing
 @testable import Daemon
 @testable import NodeIO
 
+extension BlobLimits {
+    /// A stall time that no test reaches: the sender may wait long for a cooperative thread.
+    static var patient: BlobLimits {
+        var limits = BlobLimits()
+        limits.stallTime = .minutes(10)
+        return limits
+    }
+}
+
 /// A blob service with a real store and a transport on loopback, without a core.
 final class BlobNode: Sendable {
     /// What the transport and the service have told.
@@ -43,8 +52,8 @@ final class BlobNode: Sendable {
 
     /// Runs `body` with some nodes, and closes them.
     static func run(
-        count: Int = 2, limits: BlobLimits = BlobLimits(),
-        streamLimits: StreamLimits = StreamLimits(), budgetBytes: UInt64? = nil,
+        count: Int = 2, limits: BlobLimits = .patient,
+        streamLimits: StreamLimits = .patient, budgetBytes: UInt64? = nil,
         _ body: ([BlobNode]) async throws -> Void
     ) async throws {
         var nodes: [BlobNode] = []
@@ -180,7 +189,7 @@ final class StallingPeer: BlobProvider {
         serving node: BlobNode, sizeBytes: Int, _ body: (BlobPeer) async throws -> Void
     ) async throws {
         let identity = try StreamIdentity(seed: StreamPeer.randomSeed())
-        let transport = Transport(loop: node.loop, identity: identity)
+        let transport = Transport(loop: node.loop, identity: identity, limits: .patient)
         let provider = StallingPeer(node, sizeBytes: sizeBytes)
         defer { provider.isReleased.store(true, ordering: .relaxed) }
         _ = transport.serveBlobs(from: provider)

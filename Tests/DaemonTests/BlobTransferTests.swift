@@ -11,8 +11,9 @@ import Testing
 /// Blobs on their way between nodes, over real sockets and onto real disks.
 @Suite(.timeLimit(.minutes(3))) struct BlobTransferTests {
     private static var impatient: BlobLimits {
-        var limits = BlobLimits()
-        limits.stallTime = .seconds(2)
+        var limits = BlobLimits.patient
+        // The transfers before and after the stall must not reach it.
+        limits.stallTime = .seconds(10)
         limits.checkTime = .milliseconds(50)
         return limits
     }
@@ -131,7 +132,9 @@ import Testing
     }
 
     @Test func `only members get blobs, and only from the member that was named`() async throws {
-        try await BlobNode.run(count: 3, limits: BlobTransferTests.impatient) { nodes in
+        var limits = BlobLimits.patient
+        limits.checkTime = .milliseconds(50)
+        try await BlobNode.run(count: 3, limits: limits) { nodes in
             let (giver, taker) = (nodes[0], nodes[1])
             let (first, second) = (
                 try await giver.storeTree().root, try await giver.storeTree().root
@@ -157,7 +160,7 @@ import Testing
     }
 
     @Test func `transfers wait for their turn, and idle connections make room`() async throws {
-        var limits = BlobLimits()
+        var limits = BlobLimits.patient
         (limits.transfersMax, limits.incomingMax) = (1, 1)
         try await BlobNode.run(count: 3, limits: limits) { nodes in
             let giver = nodes[0]
@@ -177,7 +180,7 @@ import Testing
     }
 
     @Test func `one transfer more than may wait is refused`() async throws {
-        var limits = BlobLimits()
+        var limits = BlobLimits.patient
         (limits.transfersMax, limits.waitingMax) = (1, 0)
         try await BlobNode.run(limits: limits) { nodes in
             let (client, peer) = (try #require(nodes[1].transport.blobs?.client), nodes[0].peer)
@@ -194,8 +197,8 @@ import Testing
     @Test func `a blob connection keeps its place among the handshakes until its own ends`()
         async throws
     {
-        var limits = StreamLimits()
-        (limits.handshakesOfOneMax, limits.handshakeTime) = (1, .minutes(10))
+        var limits = StreamLimits.patient
+        limits.handshakesOfOneMax = 1
         try await BlobNode.run(streamLimits: limits) { nodes in
             let giver = nodes[0]
             func counts() async throws -> [Int] {

@@ -105,7 +105,9 @@ import TreeFixtures
             let history = try described(await object(APIPaths.history, api), as: "QueueHistory")
             try described((history["samples"] as? [Any])?.first, as: "QueueSample")
             let why = try await api.ask(.GET, APIPaths.task(listed[0]) + "/why?stale=true")
-            expectEqual(try why.value([WhyView].self).first?.ahead?.hasPrefix("4 older"), true)
+            // Within one millisecond, the array may have got the lower ID.
+            let ahead = array < listed[0] ? "14 older" : "4 older"
+            expectEqual(try why.value([WhyView].self).first?.ahead?.hasPrefix(ahead), true)
             let refused = [
                 ("/v1/tasks?before=1", "whole task ID"), ("/v1/tasks?kind=x", "array or task"),
                 ("/v1/tasks?search=" + String(repeating: "a+", count: 17), "at most 16 words"),

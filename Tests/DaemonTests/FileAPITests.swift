@@ -129,7 +129,13 @@ import TreeFixtures
                 try await Task.sleep(for: .milliseconds(20))
             }
             let path = "/v1/blobs/\(BlobDigest(hashing: [0]))"
-            #expect(try await send(.PUT, path, [0], to: api).status == 204)
+            // On a busy machine this upload may stall too; one without a slot would get an answer.
+            var status: UInt?
+            while status == nil {
+                try Task.checkCancellation()
+                status = try? await send(.PUT, path, [0], to: api).status
+            }
+            #expect(status == 204)
         }
     }
 

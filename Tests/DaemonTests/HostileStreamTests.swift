@@ -14,7 +14,7 @@ import Testing
 struct HostileStreamTests {
     /// Opens a node, and closes it however the test ends.
     private func withPeer(
-        _ limits: StreamLimits = StreamLimits(),
+        _ limits: StreamLimits = .patient,
         standing: @escaping @Sendable (NodeID) -> StreamStanding = { .member($0) },
         _ body: (StreamPeer) async throws -> Void
     ) async throws {
@@ -160,7 +160,7 @@ struct HostileStreamTests {
 
     @Test(arguments: [[], [22, 3, 1, 2, 0, 1]] as [[UInt8]])
     func `a handshake that does not go on is ended`(bytes: [UInt8]) async throws {
-        var limits = StreamLimits()
+        var limits = StreamLimits.patient
         limits.handshakeTime = .milliseconds(100)
         try await withPeer(limits) { peer in
             let raw = try await RawConnection.open(to: peer.address)
@@ -182,10 +182,8 @@ struct HostileStreamTests {
     }
 
     @Test func `one handshake more than may be under way displaces the oldest`() async throws {
-        var limits = StreamLimits()
+        var limits = StreamLimits.patient
         limits.handshakesOfOneMax = 3
-        // On a busy machine the first one must not time out before the last one begins.
-        limits.handshakeTime = .minutes(10)
         try await withPeer(limits) { peer in
             var silent: [RawConnection] = []
             for number in 1...3 {
@@ -203,7 +201,7 @@ struct HostileStreamTests {
     }
 
     @Test func `one handshake more in a second than may begin is closed`() async throws {
-        var limits = StreamLimits()
+        var limits = StreamLimits.patient
         limits.handshakesOfOnePerSecondMax = 1
         limits.handshakesOfOneMax = 1_000
         try await withPeer(limits) { peer in
@@ -221,7 +219,7 @@ struct HostileStreamTests {
     @Test func `a stranger may send small frames for a while, and one more displaces the oldest`()
         async throws
     {
-        var limits = StreamLimits()
+        var limits = StreamLimits.patient
         limits.strangersMax = 2
         limits.strangerTime = .milliseconds(300)
         limits.sweepTime = .milliseconds(20)
@@ -250,7 +248,7 @@ struct HostileStreamTests {
     @Test func `one connection more of a key than it may have displaces the oldest`()
         async throws
     {
-        var limits = StreamLimits()
+        var limits = StreamLimits.patient
         limits.incomingOfOneMax = 2
         try await withPeer(limits) { peer in
             let seed = StreamPeer.randomSeed()

@@ -6,6 +6,15 @@ import NIOSSL
 
 @testable import NodeIO
 
+extension StreamLimits {
+    /// Timeouts that no test reaches: all tests share the event loops, which may be busy for seconds.
+    static var patient: StreamLimits {
+        var limits = StreamLimits()
+        (limits.handshakeTime, limits.strangerTime) = (.minutes(10), .minutes(10))
+        return limits
+    }
+}
+
 /// A transport that is open, and what arrives and is refused there.
 struct StreamPeer: Sendable {
     let seed: [UInt8]
@@ -24,7 +33,7 @@ struct StreamPeer: Sendable {
 
     /// Opens a transport for which others have this standing.
     static func open(
-        _ ip: [UInt8] = ipv4, seed: [UInt8] = randomSeed(), limits: StreamLimits = StreamLimits(),
+        _ ip: [UInt8] = ipv4, seed: [UInt8] = randomSeed(), limits: StreamLimits = .patient,
         standing: @escaping @Sendable (NodeID) -> StreamStanding = { .member($0) }
     ) async throws -> StreamPeer {
         let loop = MultiThreadedEventLoopGroup.singleton.next()

@@ -143,7 +143,7 @@ struct TransportTests {
     @Test func `a connection that is not used any more is closed, and opened again on demand`()
         async throws
     {
-        var limits = StreamLimits()
+        var limits = StreamLimits.patient
         limits.idleTime = .milliseconds(1)
         limits.sweepTime = .milliseconds(10)
         let here = try await StreamPeer.open(limits: limits)
@@ -161,7 +161,7 @@ struct TransportTests {
 
     @Test func `a connection on which packets vanish is given up soon, at both ends`() async throws
     {
-        var limits = StreamLimits()
+        var limits = StreamLimits.patient
         limits.lossTime = .seconds(7)
         let here = try await StreamPeer.open(limits: limits)
         let there = try await StreamPeer.open(limits: limits)
