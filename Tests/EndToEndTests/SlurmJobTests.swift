@@ -4,7 +4,7 @@ import Testing
 
 /// A Unix user runs job scripts through Slurm's commands, on real daemons that share a folder.
 @Suite(
-    .timeLimit(.minutes(4)),
+    .timeLimit(.minutes(6)),
     .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
 struct SlurmJobTests {
     private let user = UInt32.random(in: 300_000_000..<400_000_000)
@@ -58,6 +58,8 @@ struct SlurmJobTests {
             try await checkArray()
             try await checkSignalsAndCancel()
             try await checkRequeue()
+            try await checkNodeNames()
+            try await checkMembers()
             try await checkOutsideSharedFolder()
             try await checkOtherUsersAreRefused()
         }
@@ -104,6 +106,33 @@ struct SlurmJobTests {
             + "echo $SLURM_RESTART_COUNT"
         let submit = "sbatch -QW --requeue --time 5 -o again --wrap '\(script)'"
         #expect(try await output("\(submit) && cat again") == "1")
+    }
+
+    private func checkNodeNames() async throws {
+        for (one, other) in [("node1", "node2"), ("node2", "node1")] {
+            #expect(try await output("srun -w \(one) hostname") == one)
+            #expect(try await output("srun -x \(one) hostname") == other)
+        }
+    }
+
+    private func checkMembers() async throws {
+        let job = try await output(
+            "sbatch --parsable -a 1-5%1 --wrap 'until [ -e go ]; do sleep 0.1; done; "
+                + "echo $SLURM_ARRAY_TASK_ID >>ran'")
+        try await output("scancel \(job)_2 && scancel '\(job)_[4-5]'")
+        let next = try await output("sbatch --parsable -a 1-5 -d aftercorr:\(job) --wrap true")
+        // The first job ends only when the one that waits for its start has run.
+        let first = try await output(
+            "sbatch --parsable --wrap 'until [ -e go ]; do sleep 0.1; done'")
+        try await output("sbatch -d after:\(first) --wrap 'touch go'")
+        let states = "COMPLETED CANCELLED COMPLETED CANCELLED CANCELLED"
+        try await eventually("only the other members have run") {
+            try await output("echo $(sacct -nXPj \(job) -o State)") == states
+        }
+        #expect(try await output("cat ran") == "1\n3")
+        try await eventually("only their counterparts have run") {
+            try await output("echo $(sacct -nXPj \(next) -o State)") == states
+        }
     }
 
     private func checkOutsideSharedFolder() async throws {
