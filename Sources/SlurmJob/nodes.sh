@@ -50,7 +50,7 @@ serve_node() {
     IFS= read -rd '' _text && eval "$_text" || exit
     mkdir -p "$1" || exit
     { flock 9; [[ -e $1/bin ]] || (MAGPIE_SLURM_DIR=$1 && install_commands); } 9>>"$1/count"
-    cd -- "$_folder" || exit
+    cd -- "$_folder" 2>/dev/null || fail "${_hosts[_here]} cannot enter $_folder; use a shared folder, or srun mkdir"
     umask "$_mask"
     unset "${_gone[@]}" 2>/dev/null
     for _setting in "${_changed[@]}"; do export "${_setting?}" 2>/dev/null || _others+=("$_setting"); done
