@@ -84,6 +84,7 @@ struct ExecController: Sendable {
     /// makes `write` throw.
     static func passOutput(
         presenceInterval: Duration = presenceInterval,
+        as encode: (ExecSessionReply) throws -> (ByteBuffer, next: UInt64?) = lines,
         ask: @escaping @Sendable (ExecSessionCommand) async throws -> ExecSessionReply,
         write: (ByteBuffer) async throws -> Void
     ) async throws {
@@ -97,13 +98,12 @@ struct ExecController: Sendable {
                 where [.unavailable, .overloaded].contains(refusal.code)
             {
                 guard ContinuousClock.now - lastSign < absenceMax else {
-                    let last = ExecSessionFrame(exitCode: 125, failure: refusal.message)
-                    return try await write(try ByteBuffer(json: last))
+                    return try await write(try encode(.refused(.gone, refusal.message)).0)
                 }
                 try await Task.sleep(for: .milliseconds(200))
                 continue
             }
-            let (lines, next) = try lines(of: answer, after: place)
+            let (lines, next) = try encode(answer)
             // Asked again from the same place: that confirms nothing. Ends with this turn of the loop.
             let question = ExecSessionCommand.read(from: place, waitAtMost: .zero)
             async let _ = repeating(question, every: presenceInterval, ask)
@@ -123,9 +123,7 @@ struct ExecController: Sendable {
     }
 
     /// What is sent of an answer, and where to go on; nowhere when it was the last one.
-    private static func lines(
-        of answer: ExecSessionReply, after place: UInt64
-    ) throws -> (ByteBuffer, next: UInt64?) {
+    static func lines(of answer: ExecSessionReply) throws -> (ByteBuffer, next: UInt64?) {
         guard case .output(let runs, let next, let end) = answer else {
             var reason = "the session has ended"
             if case .refused(_, let text) = answer { reason = text }
@@ -174,6 +172,11 @@ struct ExecController: Sendable {
     }
 
     func signal(_ context: APIContext) async throws -> Response {
+        if let ranks = try await RankChoice(context, of: finder.subject(of: context), driver) {
+            let body: SignalRequest = try await context.decode()
+            try await ranks.signal(body.signal, audit: context.audit)
+            return .accepted
+        }
         let task = try await finder.container(of: context, for: .signal)
         let body: SignalRequest = try await context.decode()
         try await driver.ask(.signal(task, body.signal), audit: context.audit)
@@ -182,7 +185,9 @@ struct ExecController: Sendable {
 
     /// The owner of the task that a session is in.
     func owned(_ session: String) async throws -> Owned {
-        let task = try await finder.owned("\(try call(session).container.task)")
+        let id = try call(session).container.task
+        let spec = try await driver.read { $0.spec(of: id) }
+        let task = try await finder.owned("\(spec?.owningTask ?? spec?.owningArray ?? id)")
         return Owned(id: session, description: task.description, owner: task.owner)
     }
 
