@@ -87,6 +87,7 @@ struct ScenarioOptions: ParsableArguments {
         scenario.drainChance = 0.3
         scenario.limitChance = 0.2
         scenario.preemptionChance = 0.3
+        scenario.memberChance = 0.3
         scenario.rankChance = ranks ? 1 : 0.3
         scenario.hasTimedWork = !untimed
         scenario.signatures = signatures

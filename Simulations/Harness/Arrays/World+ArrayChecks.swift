@@ -59,6 +59,9 @@ extension World {
     private func checkClose(_ close: CommittedClose, of chunk: ChunkID, _ job: Job) {
         guard let ledger = arrayChecker.ledgers[job.id] else { return }
         let outcome = close.outcome
+        if isMemberCancel(outcome, of: chunk, job) {
+            return checker.closed(close.task, as: .failed)
+        }
         if !ledger.isInWindow(chunk.number) {
             checker.fail("the lock closed \(name(chunk)) beyond the array's window", at: now)
         }

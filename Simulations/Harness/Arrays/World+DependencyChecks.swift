@@ -6,7 +6,7 @@ extension World {
     /// Nothing starts before the closes of its parents are committed and meet their conditions.
     func checkParents(of id: ContainerID, on machine: Machine) {
         guard arrays.share > 0, let job = job(owning: id.task) else { return }
-        for dependency in job.spec.dependencies {
+        for dependency in job.spec.dependencies where dependency.condition != .start {
             let end = arrayChecker.close(of: dependency.parent)?.kind
             guard let end, World.isMet(dependency.condition, by: end) else {
                 return checker.fail(
@@ -110,7 +110,9 @@ extension World {
     /// The rule in the checker's own words, so that a mistake in the core's is noticed.
     private static func isMet(_ condition: Dependency.Condition, by end: TaskOutcome.Kind) -> Bool {
         switch (condition, end) {
-        case (.any, _), (.success, .complete), (.failure, .failed), (.failure, .lost): true
+        case (.any, _), (.start, _), (.member, _), (.success, .complete), (.failure, .failed),
+            (.failure, .lost):
+            true
         default: false
         }
     }

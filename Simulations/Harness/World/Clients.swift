@@ -11,6 +11,8 @@ enum ClientStep {
     case cancel(Int)
     /// Cancels a task again and again, until it has ended.
     case insist(Int)
+    /// Cancels one waiting member.
+    case cancelMember(ChunkID)
     /// Cancels all tasks with a label.
     case cancelLabel(String)
     /// Waits for an array's end, and submits its members that are not complete.

@@ -83,6 +83,8 @@ package struct Scenario: Sendable {
     package var preemptionChance = 0.0
     /// How likely it is that some tasks run on several nodes, 0…1.
     package var rankChance = 0.0
+    /// How likely it is that tasks wait for starts or single members, or exclude nodes, 0…1.
+    package var memberChance = 0.0
     /// A rule that is broken on purpose.
     package var mutation: Mutation?
     /// Which signatures packets carry.

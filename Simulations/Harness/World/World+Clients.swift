@@ -36,6 +36,7 @@ extension World {
         case .retry(let number): submit(number)
         case .cancel(let number): cancel(number)
         case .insist(let number): insistOnCancel(of: number)
+        case .cancelMember(let chunk): cancel(member: chunk)
         case .cancelLabel(let label): cancel(label: label)
         case .retryArray(let number): retryArray(number)
         case .meddle(let number): meddle(number)

@@ -96,6 +96,7 @@ extension World {
         clients.started(id.task, at: now)
         checkpointLedger.attempts[id]?.folder.started = now
         checkParents(of: id, on: machine)
+        checkProgress(before: id, on: machine)
         rankStarted(id, on: machine)
         guard !isGivenUp(id, on: machine) else { return }
         let owner = arrayChecker.chunk(of: id.task)?.array ?? id.task

@@ -119,7 +119,9 @@ extension World {
         if spec.checkpoint != nil || spec.isPreemptible || spec.ranks != nil {
             return isRollingUpgrade
         }
-        if spec.array != nil || !spec.dependencies.isEmpty { return isRollingUpgrade }
+        if spec.array != nil || !spec.dependencies.isEmpty || !spec.constraints.isEmpty {
+            return isRollingUpgrade
+        }
         return spec.files != nil && files.isRollingUpgrade
     }
 

@@ -147,6 +147,7 @@ extension World {
         var job = job
         sharing.equip(&job.spec, for: scenario)
         ranks.equip(&job, for: scenario)
+        equipMembers(of: &job, at: due)
         let number = clients.add(job)
         queue.insert(.client(.submit(number)), at: due)
         if job.leavesTrees {

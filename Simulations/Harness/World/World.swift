@@ -72,6 +72,7 @@ package final class World {
     var devices: DeviceWorkload
     var sharing: SharingWorkload
     var ranks: RankWorkload
+    var members: MemberWorkload
     var files: FileWorkload
     var arrays: ArrayWorkload
     var timed: TimeWorkload
@@ -134,6 +135,7 @@ package final class World {
         devices = DeviceWorkload(seed: scenario.seed)
         sharing = SharingWorkload(seed: scenario.seed)
         ranks = RankWorkload(seed: scenario.seed)
+        members = MemberWorkload(scenario)
         files = FileWorkload(seed: scenario.seed)
         arrays = ArrayWorkload(seed: scenario.seed)
         timed = TimeWorkload(seed: scenario.seed)
