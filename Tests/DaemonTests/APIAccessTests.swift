@@ -117,7 +117,9 @@ struct APIAccessTests {
                 group in
                 for _ in 0..<ConnectionShares.ofOneMax + tooMany {
                     group.addTask {
+                        // They are more than the listen queue holds, so the kernel retries some.
                         try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+                            .connectTimeout(.minutes(10))
                             .connect(host: "127.0.0.1", port: port).get()
                     }
                 }

@@ -73,11 +73,21 @@ import Testing
         }
     }
 
+    /// Leaves room in the listen queue: a full one would refuse the test's own request.
     private static func connectUntilRefused(_ address: SocketAddress) {
+        var waiting: [Int32] = []
+        defer { for client in waiting { close(client) } }
         while true {
             let client = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-            defer { close(client) }
+            waiting.append(client)
             guard address.withSockAddr({ connect(client, $0, socklen_t($1)) }) == 0 else { return }
+            shutdown(client, Int32(SHUT_WR))
+            if waiting.count == APIServer.backlogMax / 4 {
+                // Returns when the server has closed its end.
+                var byte: UInt8 = 0
+                _ = read(waiting[0], &byte, 1)
+                close(waiting.removeFirst())
+            }
             usleep(1_000)
         }
     }
