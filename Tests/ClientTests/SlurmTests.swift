@@ -85,6 +85,7 @@ import Testing
         let whole = try spec("-p short --exclusive --mem=0")
         #expect(whole.cpus == 8 && whole.memory == 8 << 30)
         #expect(try spec("-w n2").constraints?.first == "@node=n2")
+        #expect(try spec("-w n[1-2]").nodes == 2)
         #expect(try spec("-N1 -w n[1-2]").constraints?.first == "@node=n1,n2")
         #expect(try spec("-x n3 --exclusive").cpus == 8)
         #expect(try spec("-x n[2,9]").constraints?.first == "@node!=n2,n9")
@@ -105,7 +106,7 @@ import Testing
         ("-H", "--hold"), ("--bogus", "--bogus"), ("--me 1", "ambiguous"), ("-t", "--time"),
         ("-t 1.5", "--time"), ("--mem 1.5G", "--mem"), ("--mem 99T", "not available"),
         ("-c 0", "--cpus-per-task"), ("-p none", "invalid partition"), ("-C a|b", "--constraint"),
-        ("-N1 -n4 --ntasks-per-node=2", "needs 2 nodes"), ("-w n[1-2]", "--nodelist"),
+        ("-N1 -n4 --ntasks-per-node=2", "needs 2 nodes"),
         ("-x n[1-3]", "--exclude"), ("-w n2 -x n2", "--exclude"), ("-x ./hosts", "a file"),
         ("-w n9", "Invalid node name"), ("-p long -w n1", "--nodelist"),
         ("--gres gpu:h100:1", "gpu=h100"), ("-a 0-100001", "100001 members"),

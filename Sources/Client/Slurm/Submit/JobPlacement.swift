@@ -51,11 +51,6 @@ struct JobPlacement {
         if let unknown = names.first(where: { name in !all.contains { $0.name == name } }) {
             throw ClientFailure("Invalid node name specified: \(unknown); see: sinfo -N")
         }
-        guard Set(names).count <= 1 || arguments.has("nodes") else {
-            throw ClientFailure(
-                "--nodelist \(list) is not supported without --nodes; add --nodes=1 for any one of them"
-            )
-        }
         try require(NodeConstraint(names: names, excludes: false), for: "--nodelist")
     }
 
