@@ -22,13 +22,15 @@ extension NodeDriver {
         return part.map { "rank \($0.number) of task \($0.task)" } ?? "task \(id)"
     }
 
-    /// A refusal about a record, with that name in place of a rank's ID.
+    /// A refusal about a record, which says so if that is a rank.
     func renaming(_ id: TaskID, in refusal: Refusal) async throws -> Refusal {
         let name = try await name(of: id)
         guard name != "task \(id)" else { return refusal }
-        return Refusal(
-            refusal.code,
-            refusal.message.replacing("task \(id)", with: name).replacing("\(id)", with: name))
+        // The state of a rank's own record means nothing to users.
+        if refusal.code == .conflict, try await read({ $0.task(id)?.state }) != .running {
+            return Refusal(.conflict, "\(name) is not running")
+        }
+        return Refusal(refusal.code, "\(name): \(refusal.message)")
     }
 }
 
