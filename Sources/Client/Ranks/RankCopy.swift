@@ -81,8 +81,10 @@ struct RankCopy {
                 return files.causes[rank] = nil
             } catch let error as ServerError {
                 guard files.causes[rank] == nil else { return }
+                // A path that only other ranks have is no loss.
+                let isAbsent = error.code == "not_found" && !path.isEmpty
                 let now = try await api.connection.ask(
-                    .GET, "\(APIPaths.task(task.id))?wait=1", as: TaskView.self)
+                    .GET, APIPaths.task(task.id) + (isAbsent ? "" : "?wait=1"), as: TaskView.self)
                 if now.token == task.token,
                     now.ranks?.first(where: { $0.rank == rank })?.mayRun == false
                 {
@@ -90,6 +92,7 @@ struct RankCopy {
                     files.trees[rank] = stored.trees[rank]
                     return files.causes[rank] = stored.causes[rank]
                 }
+                if isAbsent { return }
                 guard ["unavailable", "conflict", "overloaded"].contains(error.code),
                     ContinuousClock.now - begin < TaskTree.endingMax
                 else { return files.causes[rank] = error.message }
