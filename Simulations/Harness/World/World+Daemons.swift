@@ -53,7 +53,7 @@ extension World {
             capacity: scenario.capacity(of: machine.index))
         devices.equip(&configuration)
         sharing.equip(&configuration)
-        if ranks.isOn { configuration.allowsHostNetwork = true }
+        configuration.allowsHostNetwork = ranks.isOn || scenario.allowsHostNetwork
         machine.offer = (configuration.capacity.counts, configuration.devices)
         configuration.architecture = software.architecture(of: machine.index)
         configuration.profile = scenario.profile
@@ -119,7 +119,9 @@ extension World {
         if spec.checkpoint != nil || spec.isPreemptible || spec.ranks != nil {
             return isRollingUpgrade
         }
-        if spec.array != nil || !spec.dependencies.isEmpty { return isRollingUpgrade }
+        if spec.array != nil || !spec.dependencies.isEmpty || !spec.constraints.isEmpty {
+            return isRollingUpgrade
+        }
         return spec.files != nil && files.isRollingUpgrade
     }
 

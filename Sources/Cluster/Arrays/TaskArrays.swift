@@ -104,12 +104,31 @@ struct TaskArrays: Sendable {
     }
 
     /// How a granted chunk fails without being tried; `nil` for every task that may be able to start.
-    mutating func failure(of record: TaskRecord, at now: Instant) -> TaskOutcome? {
+    mutating func failure(of record: TaskRecord, _ table: TaskTable, at now: Instant)
+        -> TaskOutcome?
+    {
         guard let chunk = record.spec.chunk,
-            let outcome = tracked[chunk.array]?.startFailures.outcome(at: now)
+            let outcome = record.spec.unmetMemberCondition(table)
+                ?? tracked[chunk.array]?.startFailures.outcome(at: now)
         else { return nil }
         index.closing[record.id] = ChunkID(array: chunk.array, number: chunk.number)
         return outcome
+    }
+
+    /// Asks the lock to close a member, if it waits and its array may still start it.
+    mutating func cancel(member id: ChunkID, _ table: TaskTable, _ lock: LockNode) throws(Refusal)
+        -> [Action]
+    {
+        guard let array = tracked[id.array] else { throw .noSuchTask(id.array) }
+        guard !array.isStopped else { return [] }
+        let pendingCount = index.closing.values.count {
+            $0.array == id.array && $0 != id && !array.progress.closed.contains($0.number)
+        }
+        let cancel = try MemberCancel(
+            id, table, lock, failureCount: array.progress.certainFailureCount + pendingCount)
+        guard let close = cancel.close else { return [] }
+        index.closing[cancel.chunk.id] = id
+        return [.lock(close)]
     }
 
     /// The lock has committed a task's close; returns what the table is to write.

@@ -155,8 +155,10 @@ struct TrackedArray: Sendable {
     /// Whether a chunk is neither closed nor has a row.
     var hasUnbegunChunks: Bool { progress.begun.count < progress.spec.chunkCount }
 
-    /// Whether the array is open, and a chunk has started.
-    var isRunning: Bool { outcome == nil && (started != nil || !progress.finished.isEmpty) }
+    /// Whether the array is open, and a chunk has started; members can be canceled before that.
+    var isRunning: Bool {
+        outcome == nil && (started != nil || progress.finished.count > progress.canceledCount)
+    }
 
     /// Whether no chunk runs or will start.
     var isOver: Bool {
@@ -200,11 +202,8 @@ struct TrackedArray: Sendable {
 
     /// Whether the array was closed for a dependency that can never be met.
     ///
-    /// Only that close of a canceled array has a reason. It needs no closes of chunks, since no node
-    /// can have started one.
-    private var wasNeverRunnable: Bool {
-        outcome.map { $0.kind == .canceled && !$0.reason.isEmpty } ?? false
-    }
+    /// It needs no closes of chunks, since no node can have started one.
+    private var wasNeverRunnable: Bool { outcome?.isOfUnrunnableArray ?? false }
 
     /// How an array that is over has ended.
     private var finalOutcome: TaskOutcome {
