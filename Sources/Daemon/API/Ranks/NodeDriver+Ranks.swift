@@ -35,6 +35,18 @@ extension NodeDriver {
 }
 
 extension TaskStatus {
+    /// What the attempt has used up; the peak is that of the largest rank, since `--memory` is per rank.
+    var usageOfAllRanks: ResourceUsage? {
+        guard var total = usage else { return nil }
+        for other in ranks.dropFirst().compactMap(\.usage) {
+            total.cpuMicroseconds &+= other.cpuMicroseconds
+            total.memoryPeakBytes = max(total.memoryPeakBytes, other.memoryPeakBytes)
+            total.readBytes &+= other.readBytes
+            total.writtenBytes &+= other.writtenBytes
+        }
+        return total
+    }
+
     /// Whether the attempt with this token has ended, or was overtaken.
     func isOver(_ attempt: FencingToken) -> Bool {
         state.isTerminal || token.map { $0 > attempt || $0 == attempt && state == .queued } == true
