@@ -51,7 +51,7 @@ import Testing
         let options = [
             "--nodes", "4", "--tasks", "25", "--faults", "crash,drift", "--span", "20",
             "--long-tasks", "0.25", "--profile", "lan", "--signatures", "ed25519", "--mutation",
-            "repeatsToken", "--unguarded", "--untimed",
+            "repeatsToken", "--unguarded", "--untimed", "--ranks",
         ]
         let help = try await simulate(["run", "--help"]).output
         let isOfWord = { (letter: Character) in letter.isLetter || letter == "-" }

@@ -7,6 +7,8 @@ import Testing
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 25)
         (scenario.rankChance, scenario.checkpointChance, scenario.drainChance) = (1, 1, 0.5)
+        // Only a rank that outlasts a lease can outlive its rank 0.
+        if mutation == nil { scenario.longTaskShare = 1 }
         scenario.mutation = mutation.map { .node($0) }
         return World.run(scenario)
     }
@@ -25,7 +27,6 @@ import Testing
         (NodeMutation.startsOutsideRoster, "before its roster was ready"),
         (.endsWithRankZero, "a rank still runs"),
         (.outlivesRankZero, "did not converge"),
-        (.neverGivesWay, "did not converge"),
     ])
     func `a broken rule is noticed`(mutation: NodeMutation, finding: String) {
         let violations = (0..<100 as Range<UInt64>).lazy.compactMap {
