@@ -348,6 +348,9 @@ struct Connection: Sendable {
         return try await execute(request, timeout: timeout, silenceMax: silenceMax)
     }
 
+    /// How often a Unix socket with a full listen queue is tried again; nothing was sent to it.
+    private static let busyRetriesMax = 250
+
     private func exchange(
         _ request: HTTPClientRequest, by http: HTTPClient, timeout: TimeAmount
     ) async throws -> HTTPClientResponse {
@@ -355,6 +358,13 @@ struct Connection: Sendable {
             var request = request
             if let authorization {
                 request.headers.add(name: "authorization", value: authorization)
+            }
+            for _ in 0..<Self.busyRetriesMax {
+                do {
+                    return try await http.execute(request, timeout: timeout)
+                } catch let error as IOError where error.errnoCode == EAGAIN {
+                    try await Task.sleep(for: .milliseconds(20))
+                }
             }
             return try await http.execute(request, timeout: timeout)
         } catch let error as InvalidInput {
