@@ -110,7 +110,9 @@ package struct OutputChecker: Sendable {
 
     /// Only a canceled task shows other outputs than its close, and only what an attempt has stored.
     private func problem(withOutputsFromRowIn status: TaskStatus) -> String? {
-        guard status.state == .canceled else { return "its outputs are not those of its close" }
+        guard status.state == .canceled || status.isCanceledMember else {
+            return "its outputs are not those of its close"
+        }
         let shown = status.outputs
         let isStored = attempts.contains { id, attempt in
             id.task == status.id
@@ -149,7 +151,7 @@ package struct OutputChecker: Sendable {
     private func isOwnOutcome(_ status: TaskStatus, of token: FencingToken) -> Bool {
         let attempt = attempts[ContainerID(task: status.id, token: token)]
         return switch status.state {
-        case .complete, .failed: true
+        case .complete, .failed: !status.isCanceledMember
         case .canceled:
             status.attempts.contains { $0.token == token && $0.phase == .canceled }
                 && attempt?.wasInterrupted != true && attempt?.hasVanished != true
@@ -165,4 +167,11 @@ package struct OutputChecker: Sendable {
 extension AttemptOutputs {
     /// What the task's close has of these outputs.
     var committed: AttemptOutputs { isFromRow ? AttemptOutputs() : self }
+}
+
+extension TaskStatus {
+    /// Whether this is a member that was canceled alone; any node can close it so, as it can a canceled task.
+    fileprivate var isCanceledMember: Bool {
+        if case .memberCanceled = OutcomeReason(reason).cause { true } else { false }
+    }
 }

@@ -34,12 +34,7 @@ struct MemberCancel {
     /// What the lock is asked; `nil` if the member does not wait.
     var close: LockEvent? {
         guard chunk.state == .queued else { return nil }
-        var outcome = TaskOutcome(canceledMember: "on request")
-        // A member that waits for its restart keeps what its last attempt has left.
-        if let row = chunk.latestAttempt {
-            outcome.reason = OutcomeReason(outcome.reason.text, outputs: row.outputs)
-        }
-        return .close(chunk.id, nil, outcome, birth: chunk.birth)
+        return .close(chunk.id, nil, TaskOutcome(canceledMember: "on request"), birth: chunk.birth)
     }
 }
 

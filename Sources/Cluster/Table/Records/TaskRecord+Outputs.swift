@@ -7,7 +7,7 @@ extension TaskRecord {
     /// task waited for a restart, or its holder's lease was over. The holder's row may even arrive
     /// after the close, so no rule for the closing node could keep them.
     var outcomeWithOutputs: TaskOutcome? {
-        guard var outcome, outcome.kind == .canceled, outcome.reason.outputs.isEmpty,
+        guard var outcome, outcome.isCancel, outcome.reason.outputs.isEmpty,
             let row = attempts.last(where: { $0.started != nil })
         else { return outcome }
         var outputs = row.outputs
@@ -18,5 +18,12 @@ extension TaskRecord {
         outputs.isFromRow = true
         outcome.reason = OutcomeReason(outcome.reason.text, outputs: outputs)
         return outcome
+    }
+}
+
+extension TaskOutcome {
+    /// Whether a task was canceled, or a member alone, which counts as a failure.
+    fileprivate var isCancel: Bool {
+        if kind == .failed, case .memberCanceled = reason.cause { true } else { kind == .canceled }
     }
 }
