@@ -47,6 +47,13 @@ import Testing
         #expect(summary(first.output)?.contains("trace ") == true)
     }
 
+    /// In 1861 a session keeps a forfeited claim; in 1203 a stale node cancels a member that has run.
+    @Test(arguments: ["1861", "1203"])
+    func `a seed that has shown a fault is clean`(seed: String) async throws {
+        let options = ["--nodes", "3-5", "--tasks", "40", "--faults", "all", "--ranks"]
+        #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
+    }
+
     @Test func `a failing seed prints the command that replays it`() async throws {
         let options = [
             "--nodes", "4", "--tasks", "25", "--faults", "crash,drift", "--span", "20",

@@ -30,6 +30,8 @@ extension Node {
             trees.setInTouch(true, at: now)
             sessionOpened(keeping: kept, at: now, emit: emit)
             perform(lease.leaseExtended(until: leaseEnd, supervisor), at: now, emit: emit)
+            // If it has kept a forfeited claim, that container's end no longer asks for the next one.
+            openSessionIfSafe(at: now, emit: emit)
         case .leaseExtended(let session, let leaseEnd):
             trees.setInTouch(true, at: now)
             perform(lease.leaseExtended(until: leaseEnd, supervisor), at: now, emit: emit)
