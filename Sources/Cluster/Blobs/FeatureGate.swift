@@ -53,7 +53,8 @@ struct FeatureGate: Sendable {
             .map { "\($0.name) (\($0.metadata.release))" }.sorted()
         let feature =
             switch level {
-            case .release3...: "tasks that need release 0.3.0"
+            case .release4...: "tasks that need release 0.4.0"
+            case .release3: "tasks that need release 0.3.0"
             case .schedules: "schedules or tasks with a start time"
             case .arrays: "arrays or tasks with dependencies"
             default: "tasks with files"

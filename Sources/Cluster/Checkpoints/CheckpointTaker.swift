@@ -75,9 +75,9 @@ struct CheckpointTaker: Sendable {
     ) -> [Action] {
         attempts[id] = attempts[id] ?? attempt(spec)
         attempts[id]?.step = .finishing
-        let isOwnExit = exit.code < 128 || mutation.isOn(.trustsKilledPrograms)
+        let isSuccess = exit.code == 0 || mutation.isOn(.trustsKilledPrograms)
         return [.timer(.checkpoints(.finalOverdue(id)), due: context.now + storeWait)]
-            + request(id, isOwnExit ? .exited : .killed, context)
+            + request(id, isSuccess ? .exited : exit.code < 128 ? .failed : .killed, context)
     }
 
     /// Acts on a deadline, if it still matters.

@@ -160,6 +160,12 @@ package struct TaskStatus: Hashable, Sendable {
     package var checkpoint: Checkpoint?
     /// Why the last try to take a checkpoint failed, unless a later one has succeeded.
     package var checkpointWarning: CheckpointFailure?
+    /// The checkpoint before the newest, which is kept too.
+    package var previousCheckpoint: Checkpoint?
+    /// The folders that no attempt starts from by itself, newest first.
+    package var setAside: [SetAsideCheckpoint] = []
+    /// What a user should know about checkpoints that were stored.
+    package var checkpointRemark: CheckpointRemark?
     /// How far its members have come, if it is an array.
     package var array: ArrayStatus?
     /// Its ranks, from 0, if it has `--nodes`.

@@ -4,8 +4,10 @@ package struct CheckpointRequest: Hashable, Sendable {
     package enum Occasion: Hashable, Sendable {
         /// The program runs: wait up to about an interval for a quiet moment.
         case periodic
-        /// The program has exited with a code below 128: take the folder as it is.
+        /// The program has exited with 0: take the folder as it is.
         case exited
+        /// It has exited with 1 to 127, which may hide a killed process.
+        case failed
         /// A signal ended the program: take the folder only if it has been quiet since before the stop.
         case killed
     }

@@ -51,6 +51,9 @@ package struct CheckpointSpec: Hashable, Sendable {
             && !names.contains { $0.count <= 2 && $0.allSatisfy { $0 == dot } }
     }
 
+    /// All folders that are stored; `.` stands for all of `/work`.
+    package var folders: [String] { [folder] }
+
     /// The trees that the task, or its members, start from.
     package var startTrees: [FileTree] {
         (start.map { [$0.tree] } ?? []) + memberStarts.map(\.checkpoint.tree)

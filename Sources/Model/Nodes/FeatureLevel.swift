@@ -16,8 +16,10 @@ package struct FeatureLevel: Hashable, Comparable, Sendable {
     package static let schedules = FeatureLevel(3)
     /// The messages and fields that are new in release 0.3.0.
     package static let release3 = FeatureLevel(4)
+    /// The messages and fields that are new in release 0.4.0.
+    package static let release4 = FeatureLevel(5)
     /// The level of this software.
-    package static let current = release3
+    package static let current = release4
 
     /// Makes a level.
     package init(_ value: UInt32) {

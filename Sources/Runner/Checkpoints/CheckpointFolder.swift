@@ -14,7 +14,8 @@ struct CheckpointFolder: Sendable {
     /// Where the container has `/work`, with all links resolved.
     let mountPoint: String
 
-    private var records: String { Self.records(of: work) }
+    /// Holds the records, out of the task's reach.
+    var records: String { Self.records(of: work) }
     /// The files that were open for writing at the last look, as `OpenFileRecord`.
     private var openFile: String { "\(records)/open" }
     /// The version of the folder that was last stored or restored, and its tree.
@@ -37,6 +38,12 @@ struct CheckpointFolder: Sendable {
         (self.work, self.path) = (work, path)
         (interval, mountPoint) = (.nanoseconds(nanoseconds), fields[2])
     }
+
+    /// All folders that are stored; the root stands for all of `/work`.
+    var paths: [TreePath] { [path] }
+
+    /// Whether a path belongs to the checkpoint.
+    func contains(_ other: TreePath) -> Bool { path.contains(other) }
 
     // MARK: Before the task runs
 

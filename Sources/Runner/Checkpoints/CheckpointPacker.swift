@@ -49,14 +49,11 @@ struct CheckpointPacker: Sendable {
         -> CheckpointResult
     {
         do {
-            let open = folder.openFiles
-            let survey = try folder.survey(settingAside: open.logs)
+            let end = try FolderEnd(of: folder, request.occasion, paths)
+            let survey = end.survey
             let isKnown = folder.isStored(survey.version, as: request.previous)
-            if request.occasion == .killed, !isKnown, survey.finding != .notFolder,
-                survey.hasFiles || request.previous != nil,
-                let file = Self.interruptedFile(
-                    survey, open, stop: folder.stopTime ?? Files.written(paths.endCauseFile),
-                    exit: Files.written(paths.exitFile))
+            if !isKnown, survey.finding != .notFolder, survey.hasFiles || request.previous != nil,
+                let file = end.doubtfulFile
             {
                 if let last = request.previous ?? folder.lastTree { folder.planRollback(to: last) }
                 throw CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
@@ -66,18 +63,6 @@ struct CheckpointPacker: Sendable {
         } catch {
             return .notStored(CheckpointFailure(error, in: folder.work))
         }
-    }
-
-    /// What the program may have been writing when a signal ended it.
-    private static func interruptedFile(
-        _ survey: FolderSurvey, _ open: OpenFileRecord, stop: WallTime?, exit: WallTime?
-    ) -> TreePath? {
-        guard let (path, nanoseconds) = survey.latestChange else { return nil }
-        // A later change may have completed the file; the times below judge that.
-        if let file = open.unfinished, nanoseconds <= open.seenNanoseconds { return file }
-        let changed = WallTime(milliseconds: nanoseconds / 1_000_000)
-        guard let exit else { return path }
-        return changed < (stop ?? exit) && changed + quietTimeMin <= exit ? nil : path
     }
 }
 

@@ -134,7 +134,8 @@ final class CheckpointWatch: @unchecked Sendable {
             if let file = look.open.unfinished {
                 return .wait(Self.busy(file, "is open for writing"), atLeast: .zero)
             }
-            let changing = Self.busy(look.survey.latestChange?.path ?? folder.path, "changed last")
+            let latest = look.survey.latestChange?.path ?? folder.paths[0]
+            let changing = Self.busy(latest, "changed last")
             guard look.quietTime >= quietTime else {
                 return .wait(changing, atLeast: quietTime - look.quietTime)
             }

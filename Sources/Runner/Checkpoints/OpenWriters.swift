@@ -15,7 +15,7 @@ struct OpenWriters {
         func inFolder(_ name: some Collection<UInt8>) -> TreePath? {
             guard name.starts(with: top) else { return nil }
             return TreePath(valid: Array(name.dropFirst(top.count)))
-                .flatMap { folder.path.contains($0) ? $0 : nil }
+                .flatMap { folder.contains($0) ? $0 : nil }
         }
         for process in processes {
             _ = Files.forEachEntry(in: "/proc/\(process)/fd") { number, _ in

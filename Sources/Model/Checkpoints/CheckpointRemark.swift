@@ -1,0 +1,33 @@
+/// What a user should know about a checkpoint of several ranks that was stored.
+package struct CheckpointRemark: Hashable, Sendable {
+    /// The causes; their raw values are stored.
+    package enum Cause: String, Hashable, Sendable, CaseIterable {
+        /// Ranks wrote different content to one path, and the lowest rank's was kept.
+        case ranksDiffer = "ranks_differ"
+        /// A rank ran under an older release, so its files are missing.
+        case rankZeroOnly = "rank_zero_only"
+    }
+
+    /// The cause.
+    package let cause: Cause
+    /// The path or the nodes; for people.
+    package let detail: String
+
+    /// Describes a remark.
+    package init(_ cause: Cause, detail: String) {
+        self.cause = cause
+        self.detail = detail.cut(toBytes: CheckpointFailure.detailSizeBytesMax)
+    }
+
+    /// What has happened and what to do, as a whole clause.
+    package var message: String {
+        switch cause {
+        case .ranksDiffer:
+            "ranks saved different content as \(detail), and the checkpoint has that of the lowest "
+                + "rank; give each rank's file a name of its own"
+        case .rankZeroOnly:
+            "the checkpoint has only the files of rank 0, because the attempt began under an older "
+                + "release on \(detail); upgrade all nodes"
+        }
+    }
+}
