@@ -55,7 +55,7 @@ prints() {
 
 # await CONDITION COMMAND...: waits until COMMAND succeeds. The limit only bounds a failing test.
 await() {
-    local condition=$1 end=$((SECONDS + 180)) output
+    local condition=$1 end=$((SECONDS + 300)) output
     shift
     until output=$("$@" 2>&1); do
         [ "$SECONDS" -lt "$end" ] || fail "timed out waiting until $condition: $output"

@@ -61,7 +61,7 @@ def cluster(project, label):
 def until():
     def wait(condition):
         # The limit only bounds a failing test.
-        deadline = time.monotonic() + 120
+        deadline = time.monotonic() + 300
         while not (value := condition()):
             assert time.monotonic() < deadline
             time.sleep(0.05)

@@ -198,7 +198,7 @@ def test_tasks_end_with_python(client, until, program, number):
             (task,) = until(lambda: client.list(label=label, state="running"))
         finally:
             python.send_signal(number)
-    assert client.wait(task.id, timeout=120).state == "canceled"
+    assert client.wait(task.id, timeout=300).state == "canceled"
 
 
 def test_a_wrong_option_is_named(project):

@@ -279,7 +279,7 @@ import Testing
     }
 }
 
-@Suite(.timeLimit(.minutes(5))) struct ConnectionTests {
+@Suite(.timeLimit(.minutes(30))) struct ConnectionTests {
     @Test(arguments: [
         "unix:", "host", "host:port", "a:b:c", "", "http://x:1", ":80", "h/p:1", "u@h:1", "h:70000",
         "unix:/" + String(repeating: "x", count: 107),

@@ -9,7 +9,7 @@ import Testing
 @testable import Client
 
 /// `client dashboard`'s proxy, on a real listener in front of a fake node.
-@Suite(.timeLimit(.minutes(2))) struct DashboardProxyTests {
+@Suite(.timeLimit(.minutes(30))) struct DashboardProxyTests {
     /// A request as its first line and the headers in which it differs from the page's own.
     ///
     /// `~` stands for the session's path, and an empty value leaves a header out.

@@ -9,7 +9,7 @@ import Testing
 @testable import Client
 
 /// Events of a node that is quicker than whoever reads them.
-@Suite(.timeLimit(.minutes(5))) struct EventTests {
+@Suite(.timeLimit(.minutes(30))) struct EventTests {
     /// Two events at a time, as often as somebody asks for them.
     private final class Endless: AsyncSequence, Sendable {
         let count = Mutex(0)

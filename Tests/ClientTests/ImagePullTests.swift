@@ -6,7 +6,7 @@ import Testing
 @testable import Client
 
 /// Stored credentials, and pulls through a node of the previous version.
-@Suite(.timeLimit(.minutes(5))) struct ImagePullTests {
+@Suite(.timeLimit(.minutes(30))) struct ImagePullTests {
     private final class Home {
         let path = FileManager.default.temporaryDirectory.path + "/magpie-home-\(UUID())"
 

@@ -7,7 +7,7 @@ import Testing
 @testable import Client
 
 /// What the client does when its node is gone without a word.
-@Suite(.timeLimit(.minutes(5))) struct LossTests {
+@Suite(.timeLimit(.minutes(30))) struct LossTests {
     @Test func `the kernel looks after connections to other machines`() async throws {
         let configuration = try HTTPClients.configuration(.authorities(nil))
         let prepare = try #require(configuration.http1_1ConnectionDebugInitializer)

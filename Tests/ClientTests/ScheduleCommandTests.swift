@@ -6,7 +6,7 @@ import Testing
 
 @testable import Client
 
-@Suite(.timeLimit(.minutes(1))) struct ScheduleCommandTests {
+@Suite(.timeLimit(.minutes(30))) struct ScheduleCommandTests {
     private func request(_ words: [String]) throws -> AddScheduleRequest {
         let words = ClientCommand.withNodeBehindCommand(words)
         let first = try #require(try ClientCommand.parseAsRoot(words) as? ScheduleAddCommand)

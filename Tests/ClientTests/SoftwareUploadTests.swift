@@ -9,7 +9,7 @@ import Testing
 @testable import Client
 
 /// Sending installed folders to a node that answers as the test says, and showing them.
-@Suite(.timeLimit(.minutes(2))) struct SoftwareUploadTests {
+@Suite(.timeLimit(.minutes(30))) struct SoftwareUploadTests {
     @Test(arguments: [400, 404, 409], [false, true])
     func `an older cluster refuses named folders before the upload, and runs without the others`(
         status: Int, isNamed: Bool

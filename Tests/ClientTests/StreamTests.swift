@@ -6,7 +6,7 @@ import Testing
 @testable import Client
 
 /// Standard streams that another program has made non-blocking.
-@Suite(.timeLimit(.minutes(5))) struct StreamTests {
+@Suite(.timeLimit(.minutes(30))) struct StreamTests {
     @Test func `a full stream is waited for, and an empty one is not at its end`() throws {
         var ends: [Int32] = [0, 0]
         try #require(pipe(&ends) == 0)

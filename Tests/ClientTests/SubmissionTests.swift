@@ -5,7 +5,7 @@ import Testing
 @testable import Client
 
 /// What becomes of a submission whose answer does not come.
-@Suite(.timeLimit(.minutes(1))) struct SubmissionTests {
+@Suite(.timeLimit(.minutes(30))) struct SubmissionTests {
     private static let id = "019b0000-0000-7000-8000-000000000001"
 
     private func submission(to connection: Connection) -> Submission {

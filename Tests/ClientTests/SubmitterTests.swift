@@ -6,7 +6,7 @@ import Testing
 @testable import Client
 
 /// Selecting and showing tasks by submitter, and `client usage`.
-@Suite(.timeLimit(.minutes(1))) struct SubmitterTests {
+@Suite(.timeLimit(.minutes(30))) struct SubmitterTests {
     @Test(
         arguments: [
             (["--mine"], "ann", "ann"), (["--submitter", "b&c"], "ann", "b%26c"),

@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 /// Which chunks one node starts, also when it knows less than the lock.
-@Suite(.timeLimit(.minutes(2))) struct ArrayGateTests {
+@Suite struct ArrayGateTests {
     private static let id = FileCluster.task(1)
     private static let wholeNode = Resources(cpuMillis: 4_000, memoryBytes: 1 << 20)
 

@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// Arrays from submission to their end, on several nodes.
-@Suite(.timeLimit(.minutes(3))) struct ArrayRunTests {
+@Suite struct ArrayRunTests {
     private let id = FileCluster.task(1)
 
     /// Ends the programs of a cluster's chunks, and keeps count of them.

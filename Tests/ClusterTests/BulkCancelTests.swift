@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// Canceling every task that matches a filter.
-@Suite(.timeLimit(.minutes(2))) struct BulkCancelTests {
+@Suite struct BulkCancelTests {
     private let sweep = NodeRequest.cancelMatching(TaskFilter(labels: ["run=1"]))
 
     private func labeled(_ spec: TaskSpec, _ label: String = "run=1") -> TaskSpec {

@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// A canceled task keeps the outputs that were stored, whichever node closes it.
-@Suite(.timeLimit(.minutes(2))) struct CanceledOutputTests {
+@Suite struct CanceledOutputTests {
     private let task = FileCluster.task(1)
     private let files = FileCluster.tree(1)
 

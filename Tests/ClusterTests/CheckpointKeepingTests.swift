@@ -8,7 +8,7 @@ import Testing
 extension CheckpointRegister: Lattice {}
 
 /// Which checkpoints stay, who else gets them, and which tasks may have any.
-@Suite(.timeLimit(.minutes(2))) struct CheckpointKeepingTests {
+@Suite struct CheckpointKeepingTests {
     private let task = FileCluster.task(1)
     private let tree = FileCluster.tree
     private let timing = FileCluster.timing

@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// When checkpoints are recorded, and which one the next attempt starts from.
-@Suite(.timeLimit(.minutes(2))) struct CheckpointTests {
+@Suite struct CheckpointTests {
     private let task = FileCluster.task(1)
     private let tree = FileCluster.tree
 

@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 /// When a task with dependencies starts, and how it ends when it can't.
-@Suite(.timeLimit(.minutes(2))) struct DependencyTests {
+@Suite struct DependencyTests {
     private let parent = FileCluster.task(1)
 
     private func after(

@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// Choosing nodes by their names.
-@Suite(.timeLimit(.minutes(2))) struct NodeConstraintTests {
+@Suite struct NodeConstraintTests {
     private func spec(_ constraints: [String]) -> TaskSpec {
         var spec = FileCluster.plain()
         spec.constraints = constraints

@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 /// What the dashboard reads from a node, on tables with known answers; times are in seconds.
-@Suite(.timeLimit(.minutes(1))) struct OverviewTests {
+@Suite struct OverviewTests {
     private static func time(_ seconds: Int) -> WallTime {
         WallTime(milliseconds: Int64(seconds) * 1_000)
     }

@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// Who owns image names, file trees and the tasks of a bulk cancel, also beside older nodes.
-@Suite(.timeLimit(.minutes(1))) struct OwnerTests {
+@Suite struct OwnerTests {
     private func name(
         _ text: String, _ content: UInt8?, by user: String?, on node: Int, _ cluster: FileCluster
     ) throws -> Refusal.Code? {

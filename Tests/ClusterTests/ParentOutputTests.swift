@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// Parents' outputs as inputs, and the trees and logs of chunks whose rows are gone.
-@Suite(.timeLimit(.minutes(2))) struct ParentOutputTests {
+@Suite struct ParentOutputTests {
     private let parent = FileCluster.task(1)
     private let child = FileCluster.task(2)
     private let files = FileCluster.tree(1)

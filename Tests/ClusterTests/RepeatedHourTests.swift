@@ -7,7 +7,7 @@ import Testing
 @testable import Cluster
 
 /// Schedules in a zone whose clocks go back from 03:00 to 02:00, at minute 120 of UTC.
-@Suite(.timeLimit(.minutes(2))) struct RepeatedHourTests {
+@Suite struct RepeatedHourTests {
     private static let id = FileCluster.schedule
     private static let zone = ZoneRules(
         offsetSeconds: 3_600, transitions: [.init(at: time(120), offsetSeconds: 0)])

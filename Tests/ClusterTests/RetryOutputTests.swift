@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// A retry's outputs include those of the members that were complete before it.
-@Suite(.timeLimit(.minutes(2))) struct RetryOutputTests {
+@Suite struct RetryOutputTests {
     private let original = FileCluster.task(1)
     private let retry = FileCluster.task(2)
     private let child = FileCluster.task(3)

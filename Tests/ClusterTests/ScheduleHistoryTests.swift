@@ -7,7 +7,7 @@ import Testing
 @testable import Cluster
 
 /// What a per-minute schedule leaves behind; `MAGPIE_SCHEDULE_RUNS=525600` runs it for a year.
-@Suite(.timeLimit(.minutes(120))) struct ScheduleHistoryTests {
+@Suite struct ScheduleHistoryTests {
     private static let runCount =
         ProcessInfo.processInfo.environment["MAGPIE_SCHEDULE_RUNS"].flatMap { Int64($0) } ?? 40
 

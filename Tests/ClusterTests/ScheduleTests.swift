@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 /// Which runs of a schedule start, and which are skipped, on whole nodes.
-@Suite(.timeLimit(.minutes(2))) struct ScheduleTests {
+@Suite struct ScheduleTests {
     private static let id = FileCluster.schedule
     private static let year: Int64 = 525_600
 

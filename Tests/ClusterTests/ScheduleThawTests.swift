@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 /// A node that was frozen gets clock readings that are seconds old.
-@Suite(.timeLimit(.minutes(2))) struct ScheduleThawTests {
+@Suite struct ScheduleThawTests {
     enum Stale: CaseIterable {
         case ownClock, peerClocks
     }

@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 /// What the history's limits do with arrays and with the parents of open tasks.
-@Suite(.timeLimit(.minutes(2))) struct TableArrayHistoryTests {
+@Suite struct TableArrayHistoryTests {
     enum Limit: CaseIterable { case count, lock, room, pages }
 
     private func bench(_ change: (inout TableConfiguration) -> Void) -> TableBench {

@@ -6,7 +6,7 @@ import Testing
 @testable import Cluster
 
 /// An array's summary and result pages as values, and the records derived from an array.
-@Suite(.timeLimit(.minutes(2))) struct TableArrayLatticeTests {
+@Suite struct TableArrayLatticeTests {
     private typealias End = (number: Int, end: ChunkEnd)
 
     private static func end(_ random: inout Splitmix) -> End {

@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 /// Chunks in the table: how they get a row, and when they lose it.
-@Suite(.timeLimit(.minutes(5))) struct TableChunkTests {
+@Suite struct TableChunkTests {
     private let array = TableBench.task(1)
     private let names = PartNames(array: TableBench.task(1))
 

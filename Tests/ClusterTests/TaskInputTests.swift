@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 /// Submitting a task with files, and getting its inputs to the node that runs it.
-@Suite(.timeLimit(.minutes(2))) struct TaskInputTests {
+@Suite struct TaskInputTests {
     private let inputs = FileCluster.tree(1)
     private let task = FileCluster.task(1)
 

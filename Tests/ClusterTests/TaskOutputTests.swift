@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 /// The way from a program's exit to its close, and reading what it has left.
-@Suite(.timeLimit(.minutes(2))) struct TaskOutputTests {
+@Suite struct TaskOutputTests {
     private let task = FileCluster.task(1)
     private let outputs = AttemptOutputs(files: FileCluster.tree(1), log: FileCluster.tree(2))
     private let exit = ContainerEvent.exited(ExitStatus(code: 3))

@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 
 /// Finding, repairing and dropping file trees.
-@Suite(.timeLimit(.minutes(2))) struct TreeKeepingTests {
+@Suite struct TreeKeepingTests {
     private let timing = FileCluster.timing
     private let inputs = FileCluster.tree(1)
 

@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// Usage by submitter, from tables with known answers; times are in seconds.
-@Suite(.timeLimit(.minutes(1))) struct UsageTests {
+@Suite struct UsageTests {
     private static func time(_ seconds: Int?) -> WallTime? {
         seconds.map { WallTime(milliseconds: Int64($0) * 1_000) }
     }

@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// CPU and memory over time: what a node keeps, and how other nodes get it.
-@Suite(.timeLimit(.minutes(2))) struct UseHistoryTests {
+@Suite struct UseHistoryTests {
     private func time(_ seconds: Int) -> WallTime { WallTime(milliseconds: Int64(seconds) * 1_000) }
 
     private func container(_ number: Int) -> ContainerID {

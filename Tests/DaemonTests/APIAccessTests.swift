@@ -11,7 +11,7 @@ import Testing
 @testable import Daemon
 
 /// Tokens and connections over TLS; `AccessTableTests` has what each role may do.
-@Suite(.timeLimit(.minutes(2)))
+@Suite(.timeLimit(.minutes(30)))
 struct APIAccessTests {
     private static func path(_ route: APIRoute) -> String {
         route.path.replacing("{id}", with: "ff").replacing("{numbers}", with: "0")

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Daemon
 
-@Suite(.timeLimit(.minutes(5))) struct APIDescriptionTests {
+@Suite(.timeLimit(.minutes(30))) struct APIDescriptionTests {
     private func document() throws -> [String: Any] {
         let data = Data(APIDescription.openAPI)
         return try #require(try JSONSerialization.jsonObject(with: data) as? [String: Any])

@@ -11,7 +11,7 @@ import Testing
 
 @testable import Daemon
 
-@Suite(.timeLimit(.minutes(5))) struct APITests {
+@Suite(.timeLimit(.minutes(30))) struct APITests {
     struct Refused: CustomTestStringConvertible, Sendable {
         let method: HTTPMethod
         let path: String
@@ -401,7 +401,7 @@ import Testing
     }
 }
 
-@Suite(.timeLimit(.minutes(5))) struct PrometheusTextTests {
+@Suite(.timeLimit(.minutes(30))) struct PrometheusTextTests {
     @Test func `samples of a family stand together, and labels are escaped`() {
         var text = PrometheusText()
         text.counter("a", "A.", [("x", "1\"\\\n")], 1)

@@ -14,7 +14,7 @@ import TreeFixtures
 @testable import Daemon
 
 /// What each role may do on every route, and the ways around that a user must not find.
-@Suite(.timeLimit(.minutes(2))) struct AccessTableTests {
+@Suite(.timeLimit(.minutes(30))) struct AccessTableTests {
     /// The callers; `{id}` always names something of alice's.
     private static let callers: [(name: String, role: APIRole)] = [
         ("reader", .read), ("bob", .user), ("alice", .user), ("ci", .submit), ("boss", .admin),
@@ -104,7 +104,7 @@ import TreeFixtures
             request.method = HTTPMethod(rawValue: words[0])
             request.headers.add(name: "authorization", value: "Bearer \(tokens[name] ?? "")")
             if words[0] != "GET" { request.body = .bytes(body) }
-            return try await api.http.execute(request, timeout: .seconds(60))
+            return try await api.http.execute(request, timeout: .minutes(5))
         }
 
         func ask(_ name: String, _ line: String, _ body: String = "{}") async throws

@@ -7,7 +7,7 @@ import Testing
 @testable import Daemon
 
 /// Arrays, dependencies, retry and bulk cancel on a node that runs nothing.
-@Suite(.timeLimit(.minutes(2))) struct ArrayAPITests {
+@Suite(.timeLimit(.minutes(30))) struct ArrayAPITests {
     @Test func `an array is one task, and what makes no sense for it says what does`() async throws
     {
         try await TestAPI.run { api in

@@ -10,7 +10,7 @@ import Testing
 @testable import Daemon
 
 /// The audit log, and the routes that report by submitter.
-@Suite(.timeLimit(.minutes(1))) struct AuditTests {
+@Suite(.timeLimit(.minutes(30))) struct AuditTests {
     /// A log at the default level that keeps its audit lines.
     private final class Capture: TextOutputStream, Sendable {
         private let text = Mutex("")

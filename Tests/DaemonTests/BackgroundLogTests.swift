@@ -5,14 +5,14 @@ import Testing
 
 @testable import Daemon
 
-@Suite(.timeLimit(.minutes(1))) struct BackgroundLogTests {
+@Suite(.timeLimit(.minutes(30))) struct BackgroundLogTests {
     /// An output whose first write blocks until `gate` is signaled.
     private final class BlockedOutput: TextOutputStream, Sendable {
         let gate = DispatchSemaphore(value: 0)
         let lines = Mutex<[String]>([])
 
         func write(_ string: String) {
-            if lines.withLock({ $0.isEmpty }) { _ = gate.wait(timeout: .now() + 30) }
+            if lines.withLock({ $0.isEmpty }) { _ = gate.wait(timeout: .now() + 300) }
             lines.withLock { $0.append(string) }
         }
     }

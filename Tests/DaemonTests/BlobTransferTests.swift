@@ -9,7 +9,7 @@ import Testing
 @testable import NodeIO
 
 /// Blobs on their way between nodes, over real sockets and onto real disks.
-@Suite(.timeLimit(.minutes(3))) struct BlobTransferTests {
+@Suite(.timeLimit(.minutes(30))) struct BlobTransferTests {
     private static var impatient: BlobLimits {
         var limits = BlobLimits.patient
         // The transfers before and after the stall must not reach it.

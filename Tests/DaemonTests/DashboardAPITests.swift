@@ -15,7 +15,7 @@ import TreeFixtures
 @testable import Daemon
 
 /// The dashboard's page, the routes that feed it, and what keeps other sites out.
-@Suite(.timeLimit(.minutes(2))) struct DashboardAPITests {
+@Suite(.timeLimit(.minutes(30))) struct DashboardAPITests {
     /// Checks that a reply's keys are described, and returns it.
     @discardableResult
     private func described(_ object: Any?, as name: String) throws -> [String: Any] {

@@ -10,7 +10,7 @@ import Testing
 
 @testable import Daemon
 
-@Suite(.timeLimit(.minutes(5))) struct EventStreamTests {
+@Suite(.timeLimit(.minutes(30))) struct EventStreamTests {
     /// Reads a stream until it ends, or has `last`; gives each event as a task's state or a gap's reason.
     private static func read(
         _ path: String, after id: String?, until last: String? = nil, _ api: TestAPI
@@ -18,7 +18,7 @@ import Testing
         var request = HTTPClientRequest(url: api.base + path)
         if let id { request.headers.add(name: "Last-Event-ID", value: id) }
         var (lines, events) = (EventLines(), [String]())
-        for try await piece in try await api.http.execute(request, timeout: .seconds(60)).body {
+        for try await piece in try await api.http.execute(request, timeout: .minutes(5)).body {
             // Clients of release 0.1.0 would print a line with the space.
             #expect(!String(buffer: piece).contains("gap\ndata: "))
             for event in try lines.take(piece.readableBytesView) where event.name != "node" {

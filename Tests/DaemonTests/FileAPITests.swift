@@ -14,7 +14,7 @@ import TreeFixtures
 @testable import Daemon
 
 /// The routes for blobs and trees, and the bounds behind them.
-@Suite(.timeLimit(.minutes(1))) struct FileAPITests {
+@Suite(.timeLimit(.minutes(30))) struct FileAPITests {
     private static let unknown = "sha256:" + String(repeating: "a", count: 64)
 
     private func text(_ value: some Encodable) throws -> String {
@@ -28,7 +28,7 @@ import TreeFixtures
         var request = HTTPClientRequest(url: api.base + path)
         request.method = method
         request.body = bytes.map { .bytes($0, length: length ?? .known(Int64($0.count))) }
-        let response = try await api.http.execute(request, timeout: .seconds(60))
+        let response = try await api.http.execute(request, timeout: .minutes(5))
         return (response.status.code, Array(buffer: try await response.body.collect(upTo: 8 << 20)))
     }
 

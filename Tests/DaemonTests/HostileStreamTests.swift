@@ -10,7 +10,7 @@ import Testing
 @testable import NodeIO
 
 /// Whoever is not a node, or not the node that it says, gets nothing out of a stream's port.
-@Suite(.timeLimit(.minutes(1)))
+@Suite(.timeLimit(.minutes(30)))
 struct HostileStreamTests {
     /// Opens a node, and closes it however the test ends.
     private func withPeer(

@@ -7,7 +7,7 @@ import Testing
 @testable import Daemon
 
 /// How requests for a log end when its node stops answering in the middle.
-@Suite(.timeLimit(.minutes(5))) struct LogPageTests {
+@Suite(.timeLimit(.minutes(30))) struct LogPageTests {
     private struct Gone: Error {}
 
     /// What a request is given when there is a first line, and then no answer.

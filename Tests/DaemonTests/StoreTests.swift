@@ -28,7 +28,7 @@ final class Told: @unchecked Sendable {
     var transactions: Int { lock.withLock { list.count } }
 }
 
-@Suite(.timeLimit(.minutes(5))) struct StoreTests {
+@Suite(.timeLimit(.minutes(30))) struct StoreTests {
     private func folder() throws -> String {
         let path =
             FileManager.default.temporaryDirectory.path + "/magpie-store-\(UUID().uuidString)"

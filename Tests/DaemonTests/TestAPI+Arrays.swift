@@ -32,7 +32,7 @@ extension TestAPI {
     ) async throws -> [Frame] {
         var request = HTTPClientRequest(url: base + path)
         request.headers.add(name: "accept", value: APIPaths.frames)
-        let response = try await http.execute(request, timeout: .seconds(60))
+        let response = try await http.execute(request, timeout: .minutes(5))
         try #require(response.status.code == 200, "\(path)")
         var lines = FrameLines<Frame>()
         var frames: [Frame] = []

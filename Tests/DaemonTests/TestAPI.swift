@@ -166,7 +166,7 @@ struct TestAPI: Sendable {
         request.method = method
         for (name, value) in headers { request.headers.replaceOrAdd(name: name, value: value) }
         if let body { request.body = .bytes(ByteBuffer(string: body)) }
-        let response = try await http.execute(request, timeout: .seconds(60))
+        let response = try await http.execute(request, timeout: .minutes(5))
         let bytes = try await response.body.collect(upTo: 16 << 20)
         return Answer(
             status: Int(response.status.code), headers: response.headers,
@@ -176,7 +176,7 @@ struct TestAPI: Sendable {
     /// Opens a stream and hands over its pieces.
     func stream(_ path: String) async throws -> HTTPClientResponse.Body {
         let request = HTTPClientRequest(url: base + path)
-        return try await http.execute(request, timeout: .seconds(60)).body
+        return try await http.execute(request, timeout: .minutes(5)).body
     }
 
     /// Submits a task, which stays queued: this node runs nothing.

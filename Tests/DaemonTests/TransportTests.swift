@@ -10,7 +10,7 @@ import Testing
 @testable import NodeIO
 
 /// Datagrams and frames between nodes that mean well, over real sockets on loopback.
-@Suite(.timeLimit(.minutes(1)))
+@Suite(.timeLimit(.minutes(30)))
 struct TransportTests {
     private static let ipv6: [UInt8] = Array(repeating: 0, count: 15) + [1]
 

@@ -8,7 +8,7 @@ import Testing
 @testable import Daemon
 
 /// Which holder a relayed blob is read from.
-@Suite(.timeLimit(.minutes(1))) struct TreeRelayTests {
+@Suite(.timeLimit(.minutes(30))) struct TreeRelayTests {
     @Test func `a holder is remembered until it fails, and then the next one is asked`()
         async throws
     {

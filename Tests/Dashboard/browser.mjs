@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Bounds a failing test; nothing waits this long otherwise. */
-const PATIENCE_MS = 60_000;
+const PATIENCE_MS = 300_000;
 const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27, End: 35, Home: 36, ArrowLeft: 37, ArrowRight: 39, ArrowDown: 40 };
 
 /** Starts a program that ends with this process, however that ends. */

@@ -4,7 +4,7 @@ import SystemPackage
 import Testing
 
 /// The API over TCP with real daemons and clients: logins, roles, and every way to be refused.
-@Suite(.serialized, .timeLimit(.minutes(10)))
+@Suite(.serialized, .timeLimit(.minutes(30)))
 struct APIAccessTests {
     /// A node with its API on TCP, and a user who may log in to it.
     private struct Stage {

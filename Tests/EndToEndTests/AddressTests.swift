@@ -5,7 +5,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "network namespaces need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct AddressTests {
     @Test func `a node that starts again stays at the address by which it has joined`()
         async throws

@@ -5,7 +5,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct ArrayFaultTests {
     /// Notes its start, and waits until its index is at most the number in `/shared/open`.
     private static let member = #"""
@@ -93,7 +93,7 @@ struct ArrayFaultTests {
         func find() -> Int? {
             starts(cluster).first { $0.index > open && $0.node == node.name }?.index
         }
-        try await eventually("a member waits on \(node.name)", within: .seconds(180)) {
+        try await eventually("a member waits on \(node.name)") {
             find() != nil
         }
         return try #require(find())

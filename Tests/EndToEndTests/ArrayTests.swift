@@ -4,7 +4,7 @@ import Testing
 /// Arrays as a user types them, through a node that runs nothing.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(3)))
+    .timeLimit(.minutes(30)))
 struct ArrayTests {
     @Test func `arrays run, print, return files, stop and are retried`() async throws {
         try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"]]) { cluster in
@@ -18,7 +18,7 @@ struct ArrayTests {
             #"""
             id=$(client run -d --name measured --array 3-8 --chunk 2 --max-parallel 2 sleep 600)
             shown() { [ "$(client stats --name measured -o name | xargs)" = "$1" ]; }
-            for _ in $(seq 600); do shown "${id}_3 ${id}_5" && break; sleep 0.1; done
+            for _ in $(seq 3000); do shown "${id}_3 ${id}_5" && break; sleep 0.1; done
             shown "${id}_3 ${id}_5"
             client cancel $id
             """#),

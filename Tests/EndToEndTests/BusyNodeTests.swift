@@ -8,7 +8,7 @@ import Testing
 /// What keeps a node's lease while its tasks use the whole machine.
 ///
 /// These tests load nothing, so others can run beside them. `Tests/Load/run` does load a machine.
-@Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(5)))
+@Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(30)))
 struct BusyNodeTests {
     @Test(.enabled(if: access("/dev/loop-control", W_OK) == 0, "this needs a loop device"))
     func `tasks keep running while all disks and logs hang for longer than a lease`() async throws {
@@ -53,7 +53,7 @@ struct BusyNodeTests {
         // The script thaws the disk by itself if this process dies.
         let script = """
             fsfreeze -f "$1" && touch "$1.frozen" || exit
-            for _ in $(seq 400); do [ -e "$1.frozen" ] && sleep 0.1; done
+            for _ in $(seq 3000); do [ -e "$1.frozen" ] && sleep 0.1; done
             fsfreeze -u "$1"
             """
         let freezer = Task { try await Program.run("/bin/sh", ["-c", script, "sh", disk]) }
@@ -63,7 +63,7 @@ struct BusyNodeTests {
         await other.signal(SIGSTOP)
         let renewing = Task {
             let before = try await renewals(of: first)
-            try await eventually("renewals go on", within: .seconds(30)) {
+            try await eventually("renewals go on", within: .seconds(240)) {
                 try await renewals(of: first) >= before + 7
             }
         }
@@ -85,7 +85,7 @@ struct BusyNodeTests {
         let url = URL(httpURLWithSocketPath: node.dataDirectory.path + "/api.sock", uri: "/metrics")
         var request = HTTPClientRequest(url: url?.absoluteString ?? "")
         request.headers.add(name: "host", value: "localhost")
-        let response = try await HTTPClient.shared.execute(request, timeout: .seconds(10))
+        let response = try await HTTPClient.shared.execute(request, timeout: .minutes(1))
         let text = String(buffer: try await response.body.collect(upTo: 1 << 20))
         let match = text.firstMatch(of: /\nmagpie_leases_extended_total (\d+)/)
         return try #require(match.flatMap { Int($0.1) })

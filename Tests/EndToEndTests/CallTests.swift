@@ -9,7 +9,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct CallTests {
     /// Starts a task that stays, and waits until every node knows that it runs.
     private func sleeper(

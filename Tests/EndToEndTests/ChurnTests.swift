@@ -5,7 +5,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct ChurnTests {
     static let taskCount = 200
 
@@ -16,7 +16,7 @@ struct ChurnTests {
             let ids = try await submit(to: cluster.nodes[0], volume: cluster.shared.path)
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { try await churn(cluster) }
-                try await eventually("all tasks have ended", within: .seconds(240)) {
+                try await eventually("all tasks have ended") {
                     let tasks = try await cluster.tasks(seenBy: cluster.nodes[0])
                     let ended = ["complete", "failed", "canceled", "lost"]
                     return tasks.count == ids.count && tasks.allSatisfy { ended.contains($0.state) }

@@ -7,7 +7,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct ClientCommandTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let arguments: [String]

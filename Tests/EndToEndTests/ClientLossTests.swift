@@ -8,7 +8,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct ClientLossTests {
     @Test func `a task that was taken in before its node restarted is not submitted anew`()
         async throws

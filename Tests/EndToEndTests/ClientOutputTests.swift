@@ -4,7 +4,7 @@ import Testing
 /// What the client writes, and what it does when it can't.
 @Suite(
     .serialized, .enabled(if: TestCluster.canRunContainers, "containers need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct ClientOutputTests {
     /// Runs a script in which `client` is this package's, talking to `node`.
     private func shell(_ script: String, _ node: TestNode) async throws -> ProgramResult {

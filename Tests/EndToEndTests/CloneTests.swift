@@ -4,7 +4,7 @@ import Testing
 
 /// A copied data directory runs on another port while the original lives: the younger daemon ends.
 @Suite(
-    .serialized, .timeLimit(.minutes(5)),
+    .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "containers need root"))
 struct CloneTests {
     @Test func `a copy ends with an error, and the original does not notice`() async throws {

@@ -4,7 +4,7 @@ import Testing
 /// `health`, `run`, `status` and `why` give the cluster's answer, through any node.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(4)))
+    .timeLimit(.minutes(30)))
 struct ClusterAnswerTests {
     private func shell(at node: TestNode, in cluster: TestCluster) -> UserShell {
         UserShell(folder: cluster.folder.appendingPathComponent("operator"), node: node)

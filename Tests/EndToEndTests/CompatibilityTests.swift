@@ -8,7 +8,7 @@ import Testing
     .serialized,
     .enabled(
         if: FileManager.default.isExecutableFile(atPath: "/usr/bin/jq"),
-        "the compatibility tests need jq"), .timeLimit(.minutes(10)))
+        "the compatibility tests need jq"), .timeLimit(.minutes(30)))
 struct CompatibilityTests {
     private static let releases = ["0.1.0", "0.2.0"]
 

@@ -6,7 +6,7 @@ import Testing
     .enabled(if: TestCluster.canRunContainers, "needs root: THE DASHBOARD WAS NOT TESTED"),
     .enabled(
         if: DashboardPage.isAvailable, "needs chromium and node: THE DASHBOARD WAS NOT TESTED"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct DashboardTests {
     @Test func `the page shows the cluster, acts on it, and says when it is stale`() async throws {
         let api = LoopbackAddresses.draw(1)[0]

@@ -3,7 +3,7 @@ import Testing
 /// `run --at` as a user types it.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(3)))
+    .timeLimit(.minutes(30)))
 struct DelayedStartTests {
     @Test func `tasks wait for their start time`() async throws {
         try await TestCluster.run(of: 2) { cluster in

@@ -3,7 +3,7 @@ import Testing
 /// Dependencies as a user types them.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(3)))
+    .timeLimit(.minutes(30)))
 struct DependencyTests {
     @Test func `tasks wait for their parents and get their files`() async throws {
         try await TestCluster.run(of: 1) { cluster in

@@ -8,7 +8,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct DiskTests {
     @Test func `a full disk refuses submissions, says so, harms no task, and works again`()
         async throws

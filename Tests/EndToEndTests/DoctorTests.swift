@@ -3,7 +3,7 @@ import SystemPackage
 import Testing
 
 /// What an operator has to look at a machine, and to run a node under systemd.
-@Suite(.timeLimit(.minutes(10))) struct OperatorTests {
+@Suite(.timeLimit(.minutes(30))) struct OperatorTests {
     private static let analyzer = "/usr/bin/systemd-analyze"
 
     /// Where the sources are.

@@ -6,7 +6,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct EvictionTests {
     @Test func `tasks of an evicted node run elsewhere once, and it can't come back`() async throws
     {

@@ -4,7 +4,7 @@ import Testing
 /// The examples that need nothing but a cluster; `Scripts/snakemake-test` runs the other.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct ExampleTests {
     @Test func `the sweep and the pipeline give their results`() async throws {
         try await TestCluster.run(of: 1) { cluster in

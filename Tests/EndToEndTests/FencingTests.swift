@@ -6,7 +6,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct FencingTests {
     /// What becomes of the node that runs the task.
     enum Blow: CaseIterable {

@@ -5,7 +5,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct ForgetTests {
     @Test func `forgetting is refused while the node may live, and frees what waits for it`()
         async throws

@@ -4,7 +4,7 @@ import Testing
 
 /// `client forward` and `client run -p`, with real sockets at both ends.
 @Suite(
-    .serialized, .timeLimit(.minutes(10)),
+    .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"))
 struct ForwardTests {
     private static let python = "/usr/bin/python3"

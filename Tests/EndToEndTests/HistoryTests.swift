@@ -4,7 +4,7 @@ import Testing
 /// `client list` and `client status` at a terminal and in a pipe, against a real daemon.
 @Suite(
     .serialized, .enabled(if: TestCluster.canRunContainers, "containers need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct HistoryTests {
     /// The lines that a client command shows on a terminal of 70 columns.
     private func screen(_ words: String, _ node: TestNode) async throws -> [String] {

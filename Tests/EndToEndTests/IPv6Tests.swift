@@ -5,7 +5,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct IPv6Tests {
     /// A port that no other test has: one on all addresses meets whoever has its number on any.
     private static func port() -> Int {

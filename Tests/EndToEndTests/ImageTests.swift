@@ -6,7 +6,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct ImageTests {
     @Test func `an image that one node has runs on every node, and outlives that one`()
         async throws

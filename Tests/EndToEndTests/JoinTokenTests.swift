@@ -6,7 +6,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct JoinTokenTests {
     private func token(_ words: String..., of node: TestNode) async throws -> ProgramResult {
         let reply = try await Program.run(

@@ -5,7 +5,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct KeyRotationTests {
     @Test func `a node renews its key while its tasks run, and restarts under it`() async throws {
         // Leases of 20 s: the task goes on however slow the machine starts the node again.

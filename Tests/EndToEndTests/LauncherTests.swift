@@ -3,7 +3,7 @@ import Testing
 
 /// What programs find in the ranks of a task; the command lines are in `Tests/Ranks/checks`.
 @Suite(
-    .serialized, .timeLimit(.minutes(6)),
+    .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "network namespaces need root"))
 struct LauncherTests {
     private let folder = FileManager.default.temporaryDirectory

@@ -7,7 +7,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct MainJobTests {
     @Test func `a command runs once, and its streams and exit code come back`() async throws {
         try await TestCluster.run(of: 3) { cluster in

@@ -6,7 +6,7 @@ import Testing
 /// What an operator sees of `nodes drain`, `nodes resume` and `health`.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct MaintenanceTests {
     @Test func `a drain outlasts its client and its daemon, and health follows it`() async throws {
         // The task must outlive the restart, which a lease of a few seconds does not ensure.

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(5)))
+@Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(30)))
 struct MovedClusterTests {
     @Test func `members that all come back at new addresses heal by their seeds`() async throws {
         try await TestCluster.run(of: 3) { cluster in

@@ -4,7 +4,7 @@ import Testing
 /// One task's mistake hurts only that task, on a node with a small disk and little memory.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct NeighbourTests {
     private func onSmallNode(
         options: [[String]], _ body: (TestCluster, UserShell, MountPoint) async throws -> Void

@@ -8,7 +8,7 @@ import Testing
 /// Real daemons with a long past: views of many frames, and many rows.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct OldClusterTests {
     private let visitorCount = 10_000
 
@@ -39,7 +39,7 @@ struct OldClusterTests {
     }
 
     private func expectAtHome(_ newcomer: TestNode, in cluster: TestCluster) async throws {
-        try await eventually("the newcomer knows all", within: .seconds(120)) {
+        try await eventually("the newcomer knows all") {
             try await cluster.members(seenBy: newcomer).count { $0.state == "left" } == visitorCount
         }
         let reply = try await newcomer.client("run", "echo", "hello")

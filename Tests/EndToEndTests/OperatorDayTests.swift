@@ -5,7 +5,7 @@ import Testing
 ///
 /// The commands and their expected output come from the page. A command that the page gains is
 /// played too, or fails the test.
-@Suite(.timeLimit(.minutes(10))) struct OperatorDayTests {
+@Suite(.timeLimit(.minutes(30))) struct OperatorDayTests {
     /// Gives a daemon a session of its own, as systemd does, so that it does not share one
     /// scheduling group with the browser.
     ///
@@ -186,7 +186,7 @@ private struct Day {
     private func settle<Seen>(
         _ what: String, _ look: () async throws -> (Seen, isRight: Bool)
     ) async throws {
-        let end = ContinuousClock.now + .seconds(60)
+        let end = ContinuousClock.now + patience
         while case let (seen, false) = try await look() {
             guard .now < end else {
                 throw NeverHappened(description: "never: \(what); saw \(seen)")

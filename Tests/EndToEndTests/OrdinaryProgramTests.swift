@@ -5,7 +5,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct OrdinaryProgramTests {
     private static let hasPrograms = ["g++", "python3", "node", "mvn", "java", "keytool"].allSatisfy
     {

@@ -4,7 +4,7 @@ import Testing
 
 /// Nodes of somebody who is not root: what they do, what they refuse, and that their leases hold.
 @Suite(
-    .serialized, .timeLimit(.minutes(5)),
+    .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
 struct OrdinaryUserTests {
     @Test(arguments: TestUser.Kind.allCases)

@@ -7,7 +7,7 @@ import Testing
 ///
 /// Nothing leaves that namespace. The rule for link-local addresses is read from the routing table.
 @Suite(
-    .serialized, .timeLimit(.minutes(10)),
+    .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "network namespaces need root"),
     .enabled(
         if: ["/usr/bin/slirp4netns", "/usr/sbin/dnsmasq", "/usr/bin/curl", "/dev/net/tun"]

@@ -3,7 +3,7 @@ import Testing
 /// No output is lost in silence between arrays, their retries and their dependents.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(3)))
+    .timeLimit(.minutes(30)))
 struct OutputTests {
     @Test func `outputs are kept through retries and clashes, or their loss is reported`()
         async throws

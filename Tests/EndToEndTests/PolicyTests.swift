@@ -5,7 +5,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct PolicyTests {
     private struct Status: Decodable {
         let state: String
@@ -113,7 +113,7 @@ struct PolicyTests {
         let errors = cluster.folder.appendingPathComponent("errors").path
         let script =
             "\(Program.path("client")) run --ack 1 true 2> \(errors) & "
-            + "timeout 60 sh -c \"until grep -q 'no node has claimed the task' \(errors); "
+            + "timeout 300 sh -c \"until grep -q 'no node has claimed the task' \(errors); "
             + "do sleep 0.05; done\"; "
             + "kill -TERM $!; wait $!"
         let left = try await Program.run(

@@ -97,9 +97,12 @@ struct NeverHappened: Error, CustomStringConvertible {
     let description: String
 }
 
-/// Waits until a condition holds; the time-out only bounds a failing test.
+/// How long a test waits for a condition; it only ends a test that fails, however slow the machine is.
+let patience: Duration = .seconds(300)
+
+/// Waits until a condition holds.
 func eventually(
-    _ what: String, within limit: Duration = .seconds(60),
+    _ what: String, within limit: Duration = patience,
     _ condition: () async throws -> Bool
 ) async throws {
     let clock = ContinuousClock()

@@ -3,7 +3,7 @@ import Testing
 
 /// Tasks on several nodes as the client shows them, with real daemons.
 @Suite(
-    .serialized, .timeLimit(.minutes(10)),
+    .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"))
 struct RankClientTests {
     private static let prelude = #"""

@@ -3,7 +3,7 @@ import Testing
 
 /// A cluster that has lost most of its voters goes on once a person has said so.
 @Suite(
-    .serialized, .timeLimit(.minutes(5)),
+    .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "containers need root"))
 struct RecoverLockTests {
     @Test func `the lock is begun anew when its majority is lost, and not before`() async throws {

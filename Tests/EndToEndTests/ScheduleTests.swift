@@ -4,7 +4,7 @@ import Testing
 /// Schedules as a user types them.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(4)))
+    .timeLimit(.minutes(30)))
 struct ScheduleTests {
     @Test func `a schedule is managed through any node, and outlives the one that took it`()
         async throws

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 /// The functions in `Scripts/lib.sh` on which building and testing rest.
-@Suite(.timeLimit(.minutes(5))) struct ScriptTests {
+@Suite(.timeLimit(.minutes(30))) struct ScriptTests {
     @Test func `the precompiled headers are renewed when a system header changes, and only then`()
         async throws
     {

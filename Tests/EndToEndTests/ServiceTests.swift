@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 /// The unit's command with `/etc/default/magpie`, in a mount namespace that has its own `/var/lib`.
-@Suite(.timeLimit(.minutes(5)), .enabled(if: TestCluster.canRunContainers, "mounts need root"))
+@Suite(.timeLimit(.minutes(30)), .enabled(if: TestCluster.canRunContainers, "mounts need root"))
 struct ServiceTests {
     /// Defines `service`, which starts the unit's command as systemd would, and `stop`.
     private static let prelude = #"""

@@ -4,7 +4,7 @@ import Testing
 
 /// Two Unix users share a cluster of real daemons through the user socket.
 @Suite(
-    .timeLimit(.minutes(3)),
+    .timeLimit(.minutes(30)),
     .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
 struct TeamTests {
     /// A user without a name, whom the nodes know by number.

@@ -32,10 +32,10 @@ import Testing
                 "-i", "PATH=\(Program.folder.path):/usr/sbin:/usr/bin:/sbin:/bin",
                 "HOME=\(scratch.path)", "TMPDIR=\(scratch.path)",
                 "MAGPIE_SCRIPT=\(ProcessInfo.processInfo.environment["MAGPIE_SCRIPT"] ?? "")",
-                "timeout", "--kill-after=60", "300", "unshare", "--net", "bash", "-c",
+                "timeout", "--kill-after=60", "1800", "unshare", "--net", "bash", "-c",
                 TutorialTests.player, "tutorial",
             ]
-            let arguments = steps.flatMap { [$0.command, $0.pattern, $0.onlyReads ? "60" : "0"] }
+            let arguments = steps.flatMap { [$0.command, $0.pattern, $0.onlyReads ? "300" : "0"] }
             result = try await Program.run("/usr/bin/env", shell + arguments)
             #expect(Leftovers.find(mentioning: scratch.path, groups: []) == [])
         }

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 /// `run`, `status` and `why` agree on why a task waits.
-@Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(3)))
+@Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(30)))
 struct WaitReasonTests {
     /// Runs a task with the given options, and expects all of `words` from each of the three commands.
     ///

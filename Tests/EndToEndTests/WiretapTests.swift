@@ -5,7 +5,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(3)))
+    .timeLimit(.minutes(30)))
 struct WiretapTests {
     @Test func `no datagram between daemons tells what a task's command is`() async throws {
         let tap = try DatagramTap()

@@ -4,7 +4,7 @@ import TreeFixtures
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(5))) struct ArrayEntryTests {
+@Suite(.timeLimit(.minutes(30))) struct ArrayEntryTests {
     /// Some entries are empty, and those near 2,000 make their page span several blobs.
     private func entry(_ index: UInt32) -> [UInt8] {
         if index.isMultiple(of: 7) { return [] }

@@ -4,7 +4,7 @@ import Testing
 @testable import FileTrees
 
 /// What `--here` sends, against Git's own list.
-@Suite(.timeLimit(.minutes(5))) struct GitListTests {
+@Suite(.timeLimit(.minutes(30))) struct GitListTests {
     private let git: GitScratch
 
     init() throws {

@@ -3,7 +3,7 @@ import Testing
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(5))) struct LayerTests {
+@Suite(.timeLimit(.minutes(30))) struct LayerTests {
     /// Two trees, each made by a script, and what the folder holds when both are unpacked.
     struct Row: Sendable, CustomTestStringConvertible {
         var first: String

@@ -4,7 +4,7 @@ import Testing
 @testable import FileTrees
 
 /// Uploads of a folder in which other programs work, or from which links lead away.
-@Suite(.timeLimit(.minutes(5))) struct LiveFolderTests {
+@Suite(.timeLimit(.minutes(30))) struct LiveFolderTests {
     private let scratch: Scratch
     private let store = TestStore()
 

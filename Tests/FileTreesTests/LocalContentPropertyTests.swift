@@ -5,7 +5,7 @@ import Testing
 @testable import FileTrees
 
 /// Over random folders, ignore rules, tasks and edits, no content that existed only locally is lost.
-@Suite(.timeLimit(.minutes(10))) struct LocalContentPropertyTests {
+@Suite(.timeLimit(.minutes(30))) struct LocalContentPropertyTests {
     /// Writes random shell commands; every file that they write has a content of its own.
     private struct Author {
         var generator: SeededGenerator

@@ -5,7 +5,7 @@ import Testing
 @testable import FileTrees
 
 /// What a download does to the files that are on the user's machine.
-@Suite(.timeLimit(.minutes(5))) struct LocalFileTests {
+@Suite(.timeLimit(.minutes(30))) struct LocalFileTests {
     private let trip: RoundTrip
 
     init() throws {

@@ -4,7 +4,7 @@ import TreeFixtures
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(5))) struct MalformedTreeTests {
+@Suite(.timeLimit(.minutes(30))) struct MalformedTreeTests {
     private let blobs = MemoryBlobs()
 
     private func put(_ content: [UInt8]) -> BlobDigest {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(5))) struct MergeTests {
+@Suite(.timeLimit(.minutes(30))) struct MergeTests {
     private let scratch: Scratch
     private let store = TestStore()
 

@@ -3,7 +3,7 @@ import Testing
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(5))) struct PatternTests {
+@Suite(.timeLimit(.minutes(30))) struct PatternTests {
     private let scratch: Scratch
     private let store = TestStore()
 

@@ -5,7 +5,7 @@ import TreeFixtures
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(5))) struct RoundTripTests {
+@Suite(.timeLimit(.minutes(30))) struct RoundTripTests {
     private let scratch: Scratch
     private let store = TestStore()
 

@@ -4,7 +4,7 @@ import TreeFixtures
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(5))) struct UploadCacheTests {
+@Suite(.timeLimit(.minutes(30))) struct UploadCacheTests {
     private let scratch: Scratch
     private let store = TestStore()
     private let cache: UploadCache

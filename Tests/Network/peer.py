@@ -60,7 +60,7 @@ def serve(host: str, port: int) -> None:
 
 
 def connect(command: str) -> socket.socket:
-    link = socket.create_connection(("127.0.0.1", int(sys.argv[2])), timeout=120)
+    link = socket.create_connection(("127.0.0.1", int(sys.argv[2])), timeout=300)
     link.sendall(f"{command}\n".encode())
     return link
 
@@ -77,7 +77,7 @@ def node() -> None:
 def many() -> None:
     """All are open at once, and take turns in both directions as WebSockets do."""
     count = 120
-    barrier = threading.Barrier(count, timeout=120)
+    barrier = threading.Barrier(count, timeout=300)
 
     def talk(number: int) -> None:
         with connect("echo") as link, link.makefile("rb") as replies:

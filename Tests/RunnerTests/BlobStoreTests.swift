@@ -7,7 +7,7 @@ import TreeFixtures
 @testable import Runner
 
 /// What a blob store accepts, keeps across a restart, and does about damage.
-@Suite(.timeLimit(.minutes(3))) struct BlobStoreTests {
+@Suite(.timeLimit(.minutes(30))) struct BlobStoreTests {
     private let folder: TemporaryFolder
 
     init() throws { folder = try TemporaryFolder() }

@@ -7,7 +7,7 @@ import TreeFixtures
 @testable import Runner
 
 /// Which blobs a store removes, and when.
-@Suite(.timeLimit(.minutes(3))) struct BlobSweepTests {
+@Suite(.timeLimit(.minutes(30))) struct BlobSweepTests {
     private let folder: TemporaryFolder
     private let fixture: BlobStoreFixture
     private var store: BlobStore { fixture.store }

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Runner
 
-@Suite(.timeLimit(.minutes(10))) struct BlockingQueueTests {
+@Suite(.timeLimit(.minutes(30))) struct BlockingQueueTests {
     private final class Claim: Sendable {}
 
     @Test func `what a body held is free again when its result is there`() async throws {

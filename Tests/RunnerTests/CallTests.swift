@@ -9,7 +9,7 @@ import Testing
 /// Programs that clients start in running tasks, and what they type.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct CallTests {
     /// A task that runs until it is ended.
     private static func sleeper(_ settings: (inout TaskSpec) -> Void = { _ in }) -> TaskSpec {

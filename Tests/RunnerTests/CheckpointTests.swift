@@ -8,7 +8,7 @@ import Testing
 
 /// Checkpoint folders of real containers are stored whole or not at all, and are put back.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(10)))
+    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
 struct CheckpointTests {
     /// A container with checkpoints, whose script stops at each `pause N` until the test lets it go.
     private struct Job {

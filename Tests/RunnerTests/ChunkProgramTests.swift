@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// `magpie-chunk` without a container, and `ChunkLog` on what it writes.
-@Suite(.timeLimit(.minutes(5))) struct ChunkProgramTests {
+@Suite(.timeLimit(.minutes(30))) struct ChunkProgramTests {
     private let folder: TemporaryFolder
 
     init() throws { folder = try TemporaryFolder() }

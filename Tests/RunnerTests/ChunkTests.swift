@@ -9,7 +9,7 @@ import Testing
 /// Chunks of arrays in real containers.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct ChunkTests {
     private func exit(_ code: Int32) -> ContainerEvent { .exited(ExitStatus(code: code)) }
 

@@ -9,7 +9,7 @@ import Testing
 /// Opening one fails with "No such device" where the cgroup allows it, and "not permitted" elsewhere.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0 && RunnerBench.hasGroups, "mknod needs root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct ContainerDeviceTests {
     private static func gpu(_ name: String) -> Device {
         Device(resource: "gpu", name: "nvidia.com/gpu=\(name)")

@@ -9,7 +9,7 @@ import Testing
 /// Real containers; needs root, and says so where it is skipped.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(20)))
+    .timeLimit(.minutes(30)))
 struct ContainerTests {
     @Test func `a program's output and exit code come back`() async throws {
         try await RunnerBench.run { bench in

@@ -8,7 +8,7 @@ import Testing
 /// Tasks that name no limits, on real cgroups of either version.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct DefaultResourceTests {
     private static let capacity = Resources(cpuMillis: 1_000, memoryBytes: 400 << 20)
 

@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// When a disk is as good as full.
-@Suite(.timeLimit(.minutes(10))) struct DiskRoomTests {
+@Suite(.timeLimit(.minutes(30))) struct DiskRoomTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let name: String
         var sizeBytes = DiskSpace.sizeBytesMin

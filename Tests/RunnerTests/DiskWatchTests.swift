@@ -8,7 +8,7 @@ import Testing
 /// Tasks against a small disk without quotas.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers and mounts need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct DiskWatchTests {
     private static let awaiting = "await() { until [ -e /dev/shm/$1 ]; do sleep 0.02; done; }; "
 

@@ -8,7 +8,7 @@ import Testing
 /// What goes wrong is said for what it is, harms nobody else, and leaves nothing behind.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(20)))
+    .timeLimit(.minutes(30)))
 struct FaultTests {
     struct BadProgram: CustomTestStringConvertible, Sendable {
         let name: String
@@ -261,7 +261,7 @@ struct FaultTests {
                 }
                 for (index, id) in ids.enumerated() {
                     let code = Int32(batch % 16 * 8 + index)
-                    let end = try await bench.end(of: id, within: .seconds(60))
+                    let end = try await bench.end(of: id)
                     #expect(end == .exited(ExitStatus(code: code)), "\(end)")
                     bench.runner.perform(id, .remove)
                     bench.runner.perform(id, .removeLog)

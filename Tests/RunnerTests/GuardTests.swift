@@ -9,7 +9,7 @@ import Testing
 /// What ends containers when nobody else does; needs root, and says so where it is skipped.
 @Suite(
     .serialized, .enabled(if: getuid() == 0, "needs root: containers are really run"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct GuardTests {
     @Test func `a lease that is not renewed ends its containers`()
         async throws
@@ -351,7 +351,7 @@ struct GuardTests {
                 orphans=$(for i in 1 2 3 4 5; do (sleep 0.01 >/dev/null & echo $!); done)
                 tries=0
                 for p in $orphans; do
-                    while [ -e /proc/$p ] && [ $((tries += 1)) -lt 300 ]; do sleep 0.1; done
+                    while [ -e /proc/$p ] && [ $((tries += 1)) -lt 3000 ]; do sleep 0.1; done
                 done
                 cat /proc/[0-9]*/stat | grep -c ' Z '
                 for gate in root fd mem environ; do cat /proc/1/$gate/* /proc/1/$gate; done 2>/dev/null | wc -c

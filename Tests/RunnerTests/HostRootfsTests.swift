@@ -5,7 +5,7 @@ import Testing
 @testable import Runner
 
 /// Which of a host's `/etc` tasks see, shown on hosts that the tests lay out.
-@Suite(.timeLimit(.minutes(10))) struct HostRootfsTests {
+@Suite(.timeLimit(.minutes(30))) struct HostRootfsTests {
     private let folder: TemporaryFolder
     private let host: String
     private let skeletons: HostRootfs

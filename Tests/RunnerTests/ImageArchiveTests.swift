@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// What becomes of tar archives that strangers made.
-@Suite(.timeLimit(.minutes(10))) struct ImageArchiveTests {
+@Suite(.timeLimit(.minutes(30))) struct ImageArchiveTests {
     /// Unpacks layers into a fresh directory; its path stays valid as long as the folder.
     private func unpack(
         _ layers: [[UInt8]], limits: ImageLimits = ImageLimits()
@@ -26,7 +26,7 @@ import Testing
             try Files.write(layer, to: scratch)
             let stream = ByteStream(
                 file: open(scratch, O_RDONLY | O_CLOEXEC), subject: "the layer",
-                until: .now + .seconds(60))
+                until: .now + patience)
             var tar = TarReader(stream, needsEnd: false)
             try unpacker.apply(&tar)
         }

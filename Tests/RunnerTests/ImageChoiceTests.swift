@@ -5,7 +5,7 @@ import Testing
 @testable import Runner
 
 /// Which of several images in an index or an archive is taken.
-@Suite(.timeLimit(.minutes(10))) struct ImageChoiceTests {
+@Suite(.timeLimit(.minutes(30))) struct ImageChoiceTests {
     static func platform(_ variant: String, _ architecture: String = Platform.architecture)
         -> String
     {

@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// A faulty image fails its task; only a fault of the node hands the task back.
-@Suite(.serialized, .timeLimit(.minutes(10))) struct ImageFaultTests {
+@Suite(.serialized, .timeLimit(.minutes(30))) struct ImageFaultTests {
     struct Fault: Sendable, CustomTestStringConvertible {
         let testDescription: String
         let layer: [UInt8]

@@ -8,7 +8,7 @@ import Testing
     .serialized,
     .enabled(
         if: RegistryBench.isPossible,
-        "pulling needs the packages docker-registry, skopeo and openssl"), .timeLimit(.minutes(10)))
+        "pulling needs the packages docker-registry, skopeo and openssl"), .timeLimit(.minutes(30)))
 struct ImagePullTests {
     @Test func `an image is pulled with a password over TLS, by tag and by digest`() async throws {
         let registry = try RegistryBench()

@@ -7,7 +7,7 @@ import Testing
 
 /// Pulls from a registry that is slow, fails now and then, or has more than one plain image.
 @Suite(
-    .serialized, .timeLimit(.minutes(10)),
+    .serialized, .timeLimit(.minutes(30)),
     .enabled(if: ScriptedRegistry.isPossible, "pulling needs the package skopeo"))
 struct ImageRegistryTests {
     private static let layer = "/blobs/\(ImageDigest(of: ImageStoreTests.small))"

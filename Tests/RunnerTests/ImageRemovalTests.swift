@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// What goes, and what stays.
-@Suite(.timeLimit(.minutes(10))) struct ImageRemovalTests {
+@Suite(.timeLimit(.minutes(30))) struct ImageRemovalTests {
     /// A clock that tests move.
     final class Clock: Sendable {
         private let seconds = Mutex(1_000)

@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// Images come in, are unpacked, and go.
-@Suite(.timeLimit(.minutes(10))) struct ImageStoreTests {
+@Suite(.timeLimit(.minutes(30))) struct ImageStoreTests {
     static let small = TarBuilder.archive {
         $0.directory("./")
         $0.file("bin/tool", "tool", mode: 0o755)

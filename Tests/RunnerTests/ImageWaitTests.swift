@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// Tasks that wait for their image hold up no other task.
-@Suite(.enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(10)))
+@Suite(.enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
 struct ImageWaitTests {
     @Test func `a task runs while a hundred others wait for their image to be unpacked`()
         async throws

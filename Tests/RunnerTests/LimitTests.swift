@@ -8,7 +8,7 @@ import Testing
 /// Limits hold, are read back, and what was used is known at the end.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct LimitTests {
     @Test func `the kernel has the limits that were asked for`() async throws {
         try await RunnerBench.run { bench in

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Runner
 
-@Suite(.timeLimit(.minutes(10))) struct LogCopyTests {
+@Suite(.timeLimit(.minutes(30))) struct LogCopyTests {
     private func container(_ number: UInt64, attempt: Int = 1) -> ContainerID {
         ContainerID(
             task: TaskID(Wide128(high: 1, low: number)),

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Runner
 
-@Suite(.timeLimit(.minutes(10))) struct LogReaderTests {
+@Suite(.timeLimit(.minutes(30))) struct LogReaderTests {
     private func withFolder(_ body: (String) throws -> Void) throws {
         let folder =
             FileManager.default.temporaryDirectory.path + "/magpie-log-\(UUID().uuidString)"

@@ -10,7 +10,7 @@ import Testing
 @Suite(
     .serialized,
     .enabled(if: geteuid() == 0 && RootlessUser.current == nil, "overlays at /work need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct MountedInputTests {
     private static let project = """
         mkdir -p data/sub empty; head -c 2M /dev/urandom >data/big

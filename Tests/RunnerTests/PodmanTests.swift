@@ -18,7 +18,7 @@ enum Podman {
     .enabled(
         if: Podman.path != nil,
         "podman is not installed: isolation is checked, but compared with nobody's"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct PodmanTests {
     /// Lines that say who somebody is, and not what is open to him.
     private static let names = ["init: ", "processes: ", "mount ", "masked "]

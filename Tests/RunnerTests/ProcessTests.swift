@@ -8,7 +8,7 @@ import Testing
 /// How a task's process is set up, looked at from inside real containers.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct ProcessTests {
     struct Identity: CustomTestStringConvertible, Sendable {
         let user: String

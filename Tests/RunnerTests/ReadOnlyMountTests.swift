@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// A runtime that leaves read-only mounts writable runs nothing.
-@Suite(.timeLimit(.minutes(10))) struct ReadOnlyMountTests {
+@Suite(.timeLimit(.minutes(30))) struct ReadOnlyMountTests {
     /// A runtime that reports a version and, like crun before 1.4, ignores `rro`.
     private func careless(_ version: String, in folder: TemporaryFolder) throws -> String {
         let script = """

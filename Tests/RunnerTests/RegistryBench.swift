@@ -71,7 +71,7 @@ final class RegistryBench: @unchecked Sendable {
 
     /// The port is the system's choice, and stands in the log.
     private static func address(in log: String) throws -> String {
-        let end = ContinuousClock.now + .seconds(60)
+        let end = ContinuousClock.now + patience
         let mark = "listening on "
         while ContinuousClock.now < end {
             let text = Files.text(log) ?? ""

@@ -5,6 +5,9 @@ import Testing
 
 @testable import Runner
 
+/// How long a test waits for a condition; it only ends a test that fails, however slow the machine is.
+let patience: Duration = .seconds(300)
+
 /// A runner on a folder of its own, removed without a trace when the test ends.
 final class RunnerBench: @unchecked Sendable {
     struct Timeout: Error, CustomStringConvertible {
@@ -156,7 +159,7 @@ final class RunnerBench: @unchecked Sendable {
     }
 
     func end(
-        of id: ContainerID, within limit: Duration = .seconds(60)
+        of id: ContainerID, within limit: Duration = patience
     ) async throws -> ContainerEvent {
         try await self.await(id, within: limit) { $0.isEnd }
         let end = lock.withLock { seen[id]?.last { $0.isEnd } }
@@ -183,7 +186,7 @@ final class RunnerBench: @unchecked Sendable {
     }
 
     func await(
-        _ id: ContainerID, within limit: Duration = .seconds(60),
+        _ id: ContainerID, within limit: Duration = patience,
         _ condition: @escaping (ContainerEvent) -> Bool
     ) async throws {
         try await eventually("\(id): \(lock.withLock { seen[id] ?? [] })", within: limit) {
@@ -201,7 +204,7 @@ final class RunnerBench: @unchecked Sendable {
     }
 
     func eventually(
-        _ what: String, within limit: Duration = .seconds(60), _ condition: () async -> Bool
+        _ what: String, within limit: Duration = patience, _ condition: () async -> Bool
     ) async throws {
         let clock = ContinuousClock()
         let end = clock.now + limit

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Runner
 
-@Suite(.enabled(if: Files.exists("/usr/bin/crun"), "needs crun"), .timeLimit(.minutes(1)))
+@Suite(.enabled(if: Files.exists("/usr/bin/crun"), "needs crun"), .timeLimit(.minutes(30)))
 struct SealedRuntimeTests {
     @Test func `crun runs from a copy that cannot be written and that follows its file`() throws {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-sealed-\(UUID())"

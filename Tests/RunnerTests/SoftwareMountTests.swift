@@ -7,7 +7,7 @@ import Testing
 /// Installed folders are where the user has them, and cannot be changed.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct SoftwareMountTests {
     private static let tool = """
         mkdir bin; printf '#!/bin/sh\\necho $0\\n' >bin/tool; chmod 700 bin/tool

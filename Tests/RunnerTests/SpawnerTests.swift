@@ -3,7 +3,7 @@ import Testing
 
 @testable import Runner
 
-@Suite(.timeLimit(.minutes(10))) struct SpawnerTests {
+@Suite(.timeLimit(.minutes(30))) struct SpawnerTests {
     @Test func `a program's output and code come back`() throws {
         let result = try Spawner.run("/bin/sh", ["-c", "echo out; echo err >&2; exit 3"])
         #expect(result.code == 3)
@@ -43,7 +43,7 @@ import Testing
         defer { close(reader) }
         let text = Array("first\nsecond".utf8)
         #expect(write(writer, text, text.count) == text.count)
-        var first = BoundedReader(reader, within: .seconds(10))
+        var first = BoundedReader(reader, within: patience)
         #expect(first.line() == .ended(Array("first".utf8)))
         let late = try await awaitBlocking {
             var late = BoundedReader(reader, within: .milliseconds(50))

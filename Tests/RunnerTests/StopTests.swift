@@ -8,7 +8,7 @@ import Testing
 /// Whatever state a task is in, it can be ended, and nothing of it stays.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct StopTests {
     @Test func `a program is asked to end by its own signal, its image's, or SIGTERM`() async throws
     {

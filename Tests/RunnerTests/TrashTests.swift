@@ -7,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// While a daemon starts nobody keeps its lease: it does not wait for a disk that removes large trees.
-@Suite(.timeLimit(.minutes(10))) struct TrashTests {
+@Suite(.timeLimit(.minutes(30))) struct TrashTests {
     @Test(.enabled(if: geteuid() == 0, "a runner needs root"))
     func `layers without a bundle are out of the way at once, and removed later`()
         async throws

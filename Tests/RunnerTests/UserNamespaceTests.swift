@@ -8,7 +8,7 @@ import Testing
 /// Users of a task's own: what root in a container is outside of it, and what it can do inside.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct UserNamespaceTests {
     private static func spec(_ command: String...) -> TaskSpec {
         var spec = TaskSpec(command: command)

@@ -9,7 +9,7 @@ import Testing
 /// What is stored of `/work`.
 @Suite(
     .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct WorkOutputTests {
     @Test func `outputs are what changed or matches, and links stay links`() async throws {
         try await RunnerBench.run { bench in

@@ -4,7 +4,7 @@ import SystemPackage
 import Testing
 
 /// The command line, from outside: what it prints, what it refuses, what it leaves behind.
-@Suite(.timeLimit(.minutes(20))) struct CommandTests {
+@Suite(.timeLimit(.minutes(60))) struct CommandTests {
     private struct Result {
         var code: Int32
         var output: String

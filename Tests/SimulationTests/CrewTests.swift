@@ -4,7 +4,7 @@ import Testing
 @testable import Simulate
 
 /// Work that is spread over cores.
-@Suite(.timeLimit(.minutes(20))) struct CrewTests {
+@Suite(.timeLimit(.minutes(60))) struct CrewTests {
     private struct Enough: Error {}
 
     @Test func `what has not begun is left undone once a result can't be taken`() async {

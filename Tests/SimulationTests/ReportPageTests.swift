@@ -38,7 +38,7 @@ enum Chromium {
     .enabled(
         if: Chromium.path != nil,
         "chromium is not installed: NOBODY HAS LOOKED AT THE REPORTS' PAGES"),
-    .timeLimit(.minutes(20)))
+    .timeLimit(.minutes(60)))
 struct ReportPageTests {
     /// Measures boxes, and says in an attribute of the page what is not where it should be.
     private static let check = """

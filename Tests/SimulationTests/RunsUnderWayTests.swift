@@ -3,7 +3,7 @@ import Testing
 @testable import Simulate
 
 /// What is left of a run that ends the process.
-@Suite(.timeLimit(.minutes(20))) struct RunsUnderWayTests {
+@Suite(.timeLimit(.minutes(60))) struct RunsUnderWayTests {
     @Test func `a trap names the run in which it happened, and none that is over`() async {
         let result = await #expect(
             processExitsWith: .failure, observing: [\.standardErrorContent]

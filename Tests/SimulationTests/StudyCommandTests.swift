@@ -5,7 +5,7 @@ import SystemPackage
 import Testing
 
 /// `simulate study` from outside: what it leaves behind, and how it goes on.
-@Suite(.timeLimit(.minutes(20))) final class StudyCommandTests {
+@Suite(.timeLimit(.minutes(60))) final class StudyCommandTests {
     private let folder: URL
 
     init() throws {

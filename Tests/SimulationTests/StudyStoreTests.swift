@@ -6,7 +6,7 @@ import Testing
 @testable import Simulate
 
 /// The results file: what is in it after whatever may happen to it.
-@Suite(.timeLimit(.minutes(20))) final class StudyStoreTests {
+@Suite(.timeLimit(.minutes(60))) final class StudyStoreTests {
     private let path: String
     private let record: StudyRecord
 

@@ -5,7 +5,7 @@ import Testing
 /// Long jobs keep their progress; `Scripts/checkpoint-trial` tries a real training loop.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct CheckpointTripTests {
     /// Each attempt adds a word when it begins, and another when it is asked to stop.
     private static let job = #"""

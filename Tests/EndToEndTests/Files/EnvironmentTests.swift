@@ -4,7 +4,7 @@ import Testing
 /// Installed folders that travel with a task; `Scripts/environment-trial` tries real packages.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct EnvironmentTests {
     private static let project = #"""
         mkdir -p 'my project/src' 'my project/data' library; cd 'my project'

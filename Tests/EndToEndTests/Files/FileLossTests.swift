@@ -5,7 +5,7 @@ import Testing
 /// Files and logs in clusters whose nodes share no folder with the user, and fail one by one.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct FileLossTests {
     @Test func `a C project is built remotely, and no lost node takes files or logs along`()
         async throws

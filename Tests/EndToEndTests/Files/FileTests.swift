@@ -5,7 +5,7 @@ import Testing
 /// Files that go to tasks and come back, with real daemons and the real client.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct FileTests {
     /// How many scenarios run at a time.
     private static let scenariosAtOnce = 3

@@ -4,7 +4,7 @@ import Testing
 /// What `--here` sends of a real project, and what the client says about the rest.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct HereTests {
     private static let worktree = #"""
         export HOME="$OWN" GIT_CONFIG_NOSYSTEM=1

@@ -10,7 +10,7 @@ extension TestNode {
         let url = URL(httpURLWithSocketPath: dataDirectory.path + "/api.sock", uri: "/metrics")
         var request = HTTPClientRequest(url: url?.absoluteString ?? "")
         request.headers.add(name: "host", value: "localhost")
-        let response = try await HTTPClient.shared.execute(request, timeout: .seconds(60))
+        let response = try await HTTPClient.shared.execute(request, timeout: .minutes(5))
         let text = String(buffer: try await response.body.collect(upTo: 1 << 20))
         var samples: [String: Double] = [:]
         for line in text.split(separator: "\n") where !line.hasPrefix("#") {

@@ -4,7 +4,7 @@ import Testing
 /// A node's cache of unpacked trees, with a real daemon.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(5)))
+    .timeLimit(.minutes(30)))
 struct UnpackedInputTests {
     @Test func `a daemon that is killed while it unpacks gives the next tasks whole inputs`()
         async throws

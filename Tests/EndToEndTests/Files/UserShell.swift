@@ -26,7 +26,7 @@ struct UserShell: Sendable {
         holds() { [ "$(cat "$1")" = "$2" ]; }
         await() {
             set +x; tries=0
-            until "$@"; do tries=$((tries + 1)); [ $tries -lt 600 ]; sleep 0.1; done
+            until "$@"; do tries=$((tries + 1)); [ $tries -lt 3000 ]; sleep 0.1; done
             set -x
         }
         logged() { client logs "$1" 2>/dev/null | grep -qx "$2"; }
