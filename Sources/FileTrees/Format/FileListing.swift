@@ -1,0 +1,115 @@
+package import Model
+
+/// The entries of a tree in memory, from which other trees can be put together without reading data.
+package struct FileListing {
+    /// An entry, and where its content is stored.
+    package struct Item: Hashable, Sendable {
+        /// The entry; it is written under its key, whatever its own path.
+        package var entry: TreeEntry
+        var extents: [Extent] = []
+    }
+
+    /// The entries by path.
+    package var items: [TreePath: Item] = [:]
+
+    /// Lists nothing.
+    package init() {}
+
+    /// Lists a stored tree; reads only its pages.
+    package init(_ tree: BlobDigest, from source: some BlobSource) throws {
+        var extents: [Extent] = []
+        try TreeManifest(root: tree, from: source).forEachEntry(from: source) {
+            extents.append($0)
+        } entry: {
+            items[$0.path] = Item(entry: $0, extents: extents)
+            extents = []
+        }
+    }
+
+    /// Whether it has a file or a link.
+    package var hasFiles: Bool { items.values.contains { $0.entry.kind != .folder } }
+
+    /// Stores a file's content, and lists the file.
+    package mutating func add(_ content: [UInt8], at path: TreePath, into sink: some BlobSink)
+        throws
+    {
+        let outlet = BlobOutlet(sink)
+        defer { outlet.abandon() }
+        var item = Item(
+            entry: TreeEntry(path: path, kind: .file, mode: 0o644, modifiedNanoseconds: 0))
+        item.entry.sizeBytes = UInt64(content.count)
+        for start in stride(from: 0, to: content.count, by: TreeLimits.contentSizeBytesMax) {
+            let piece = Array(content[start...].prefix(TreeLimits.contentSizeBytesMax))
+            let (blob, count) = (try outlet.put(piece), piece.count)
+            item.extents.append(Extent(blob: blob, blobSizeBytes: count, offset: 0, length: count))
+        }
+        try outlet.finish()
+        items[path] = item
+    }
+
+    /// Writes the manifest; the sink must have the data already.
+    ///
+    /// Missing folders are added, and what would lie below a file or a link is left out.
+    package func write(into sink: some BlobSink) throws -> FileTree {
+        let outlet = BlobOutlet(sink)
+        defer { outlet.abandon() }
+        var manifest = ManifestWriter(outlet: outlet)
+        var folders: Set<TreePath> = [.root]
+        for (path, item) in items.sorted(by: { $0.key < $1.key }) {
+            let missing = sequence(first: path.parent, next: \.parent).prefix {
+                !folders.contains($0)
+            }.reversed()
+            guard missing.allSatisfy({ items[$0] == nil }) else { continue }
+            for parent in missing {
+                let time = item.entry.modifiedNanoseconds
+                let entry = TreeEntry(
+                    path: parent, kind: .folder, mode: 0o755, modifiedNanoseconds: time)
+                try manifest.append(.entry(entry))
+                folders.insert(parent)
+            }
+            var entry = item.entry
+            entry.path = path
+            if entry.kind == .folder { folders.insert(path) }
+            try manifest.append(.entry(entry))
+            for extent in item.extents { try manifest.append(.extent(extent)) }
+        }
+        let tree = try manifest.finish()
+        try outlet.finish()
+        return tree
+    }
+}
+
+/// Reads listed files whole; neighbours share a pack, which is decoded once.
+struct ItemReader {
+    private let source: any BlobSource
+    private let codec = BlobCodec()
+    private var latest: (blob: BlobDigest, content: ArraySlice<UInt8>)?
+
+    init(_ source: any BlobSource) {
+        self.source = source
+    }
+
+    mutating func content(of item: FileListing.Item) throws -> [UInt8] {
+        var bytes: [UInt8] = []
+        for extent in item.extents {
+            if latest?.blob != extent.blob {
+                source.expect([extent.blob])
+                latest = (extent.blob, try codec.decode(source.verifiedBlob(extent.blob)))
+            }
+            guard let content = latest?.content, content.count == extent.blobSizeBytes else {
+                throw FileTreeError.damaged("blob \(extent.blob.short) has another size")
+            }
+            bytes += content.dropFirst(extent.offset).prefix(extent.length)
+        }
+        return bytes
+    }
+
+    /// Equal for equal content, however it was packed; a large file's pieces follow from its content.
+    mutating func identity(of item: FileListing.Item) throws -> BlobDigest {
+        guard item.entry.sizeBytes > TreeBuilder.packedSizeBytesMax else {
+            let content = try content(of: item) + item.entry.linkTarget
+            return BlobDigest(hashing: [item.entry.kind.rawValue] + content)
+        }
+        return BlobDigest(hashing: item.extents.flatMap(\.blob.bytes))
+    }
+}
