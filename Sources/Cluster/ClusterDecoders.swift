@@ -8,6 +8,7 @@ package enum ClusterDecoders {
         ByteDecoder(AttemptRow.self),
         ByteDecoder(BlobMessage.self),
         ByteDecoder(CancelMessage.self),
+        ByteDecoder(CheckpointExtras.self),
         ByteDecoder(CheckpointRegister.self),
         ByteDecoder(ClockMessage.self),
         ByteDecoder(DotPage.self),

@@ -37,6 +37,8 @@ package struct Node: Sendable {
     var supervisor: ContainerSupervisor
     var checkpoints: CheckpointTaker
     var inquiries: CheckpointInquiries
+    var rounds: CheckpointRounds
+    var parts: PartReader
     var lease: LeaseKeeper
     var writes: PendingWrites
     var bulkCancels = BulkCancels()
@@ -111,6 +113,8 @@ package struct Node: Sendable {
         snapshots = Snapshots(node: id, timing: timing)
         checkpoints = CheckpointTaker(timing: timing, mutation: configuration.mutation)
         inquiries = CheckpointInquiries(timing: timing)
+        rounds = CheckpointRounds(counter: queryCounter, mutation: configuration.mutation)
+        parts = PartReader(node: id)
         features = FeatureGate(level: configuration.features, restored: boot.image)
         limits = LimitReplica(node: id, restored: boot.image, seed: boot.seed)
         limitLedger = LimitLedger(node: id, configuration)
@@ -240,6 +244,7 @@ package struct Node: Sendable {
         let lost = ReleasedClaims.markLost(scheduler.holders, table, membership, lock)
         perform(lost, at: now, emit: emit)
         perform(ranks.keepHouse(table, at: now), at: now, emit: emit)
+        perform(keepCheckpointHouse(), at: now, emit: emit)
         sendFutureMessages(at: now, emit: emit)
     }
 
@@ -258,6 +263,7 @@ package struct Node: Sendable {
         case .checkpoints(let timer):
             checkpoints.expired(timer, checkpointContext(of: timer.attempt, at: now))
         case .checkpointInquiry(let number): inquiries.poll(number, at: now)
+        case .checkpointRound(let id, let round): rounds.poll(id, round: round, roundContext(now))
         case .limits(let task): limitLedger.expired(task, at: now)
         case .lifecycle(let timer): lifecycle.expired(timer, replica, lock, membership)
         case .admin(let timer): admin.expired(timer, membership, lock, at: now)

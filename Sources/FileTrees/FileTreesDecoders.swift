@@ -41,6 +41,8 @@ package enum FileTreesDecoders {
             _ = try DownloadGlobs([text]).decision(on: TreePath(text), isFolder: true)
             return []
         },
+        ByteDecoder(RankPart.Notes.self, .settled),
+        ByteDecoder(SharedFolder.Memory.self, .settled),
         ByteDecoder(text: "FileTrees.TreePath, text") { try TreePath($0).description },
     ]
 }

@@ -320,12 +320,8 @@ package final class ContainerRunner: @unchecked Sendable {
         of id: ContainerID, _ request: CheckpointRequest,
         _ handler: @escaping @Sendable (CheckpointResult) -> Void
     ) {
-        guard request.occasion != .periodic else {
-            return checkpoints.storePeriodic(id, request, handler)
-        }
-        (table.queuePastCreation(of: id) ?? DispatchQueue(label: "magpie.outputs")).async {
-            [self] in handler(checkpoints.storeFinal(paths(id), request))
-        }
+        let queue = table.queuePastCreation(of: id) ?? DispatchQueue(label: "magpie.outputs")
+        checkpoints.store(paths(id), request, on: queue, handler)
     }
 
     /// Stores files of a container's `/work` as they are at the moment; returns at once.

@@ -60,6 +60,8 @@ import Testing
         #expect(try cluster.status(task, at: other).checkpointWarning == busy)
         #expect(cluster[attempt.node].warnings.count { $0.contains(busy.message) } == 1)
         try cluster.answerNext(attempt, .unchanged)
+        #expect(try cluster.status(task, at: other).checkpointWarning == busy)
+        try cluster.save(2, in: attempt)
         #expect(try cluster.status(task, at: other).checkpointWarning == nil)
     }
 

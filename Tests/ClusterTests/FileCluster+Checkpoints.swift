@@ -35,8 +35,12 @@ extension FileCluster {
     /// Answers the last request.
     func answer(_ attempt: Attempt, _ result: CheckpointResult) throws {
         let request = try #require(checkpointRequests(of: attempt).last)
-        if case .stored(let tree) = result { put(tree, on: attempt.node) }
-        tell(attempt.node, .blobs(.checkpointStored(attempt.id, request.occasion, result)))
+        switch result {
+        case .stored(let tree), .storedWithRemark(let tree, _), .setAside(let tree, _):
+            put(tree, on: attempt.node)
+        case .unchanged, .notStored: break
+        }
+        tell(attempt.node, .blobs(.checkpointStored(attempt.id, request, result)))
         run(for: .milliseconds(100))
     }
 

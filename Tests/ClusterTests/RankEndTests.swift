@@ -113,24 +113,6 @@ import Testing
         #expect(cluster.state(1) == .complete)
     }
 
-    @Test func `a drained rank makes a loss, and all ranks get rank 0's final checkpoint`() throws {
-        let cluster = try FileCluster.forRanks(3)
-        var spec = FileCluster.ranked(2)
-        spec.checkpoint = FileCluster.checkpointing().checkpoint
-        spec.checkpoint?.interval = .seconds(600)
-        cluster.submit(1, spec)
-        let ranks = try cluster.ranks(2, of: 1)
-        let node = try cluster.node(ranks[1].node) { $0.id }
-        _ = cluster.reply(0, .drain(node, .start(deadline: .zero)))
-        cluster.pass(5) { cluster.wasStopped(ranks[1]) }
-        cluster.end(ranks[1])
-        #expect(cluster.wasStopped(ranks[0]))
-        try cluster.exit(ranks[0], code: 0, .stored(FileCluster.tree(5)))
-        let next = try cluster.ranks(2, of: 1, attempt: 2)
-        #expect(next.map(cluster.restored) == [FileCluster.tree(5), FileCluster.tree(5)])
-        #expect(cluster.checkpointRequests(of: ranks[1]).isEmpty)
-    }
-
     @Test func `a drain leaves a rank alone whose task may not run again`() throws {
         let cluster = try FileCluster.forRanks(2)
         var spec = FileCluster.ranked(2)

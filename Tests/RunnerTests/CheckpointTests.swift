@@ -301,7 +301,12 @@ struct CheckpointTests {
                 let tree = try await job.tree(code < 128 ? .exited : .killed, after: start)
                 #expect(try bench.listing(tree).last == expected)
             } else {
-                #expect(try await job.store(.killed, after: start).cause == .interrupted)
+                guard
+                    case .setAside(let tree, let failure) = try await job.store(
+                        .killed, after: start)
+                else { throw CheckpointFailure(.failed, detail: "it was not set aside") }
+                #expect(failure.cause == .interrupted)
+                #expect(try bench.listing(tree).last == "ckpt/step=half")
             }
             #expect(try await periodic.cause == .interrupted)
             let outputs = try await bench.storeOutputs(job.id, job.spec.files)
@@ -374,7 +379,10 @@ struct CheckpointTests {
 
 extension CheckpointResult {
     fileprivate var cause: CheckpointFailure.Cause? {
-        if case .notStored(let failure) = self { failure.cause } else { nil }
+        switch self {
+        case .notStored(let failure), .setAside(_, let failure): failure.cause
+        case .stored, .storedWithRemark, .unchanged: nil
+        }
     }
 }
 

@@ -11,6 +11,7 @@ import Testing
         var nodes = 3
         /// A seed that notices it; the search goes on from there when traces have changed.
         var seed: UInt64 = 1
+        var hasRanks = false
         var message: String
         var testDescription: String { mutation.rawValue }
     }
@@ -25,6 +26,11 @@ import Testing
             mutation: .skipsCheckpointInquiry, faults: [.oneway], nodes: 2,
             message: "does not say so"),
         Broken(mutation: .hidesCheckpointCaveat, faults: [.damage], message: "does not say so"),
+        Broken(mutation: .discardsDoubtfulFolders, message: "discarded the doubtful folder"),
+        Broken(mutation: .skipsRoundConfirmation, hasRanks: true, message: "at one time"),
+        Broken(
+            mutation: .mergesWithoutLostRanks, faults: [.crash], hasRanks: true,
+            message: "at one time"),
     ])
     func `a broken rule about checkpoints is noticed within fifty seeds`(row: Broken) {
         var violation: Violation?
@@ -34,6 +40,7 @@ import Testing
             (scenario.checkpointChance, scenario.drainChance) = (1, 1)
             (scenario.isBudgetTight, scenario.isRollingUpgrade) = (false, false)
             (scenario.safetyPhase, scenario.arrayShare) = (.seconds(15), 0)
+            if row.hasRanks { (scenario.rankChance, scenario.longTaskShare) = (1, 0.5) }
             scenario.awaitsCleanup = false
             scenario.mutation = .node(row.mutation)
             violation = World.run(scenario).violation

@@ -21,11 +21,19 @@ struct CheckpointLedger {
         var finalAsked: Int64?
         /// Whether the disk kept the store from taking it.
         var wasFinalRefused = false
+        /// The folder that the store has set aside, and the life of the daemon that was told so.
+        var setAside: (tree: FileTree, life: UInt64)?
+        /// The whole checkpoint that the store has made of all ranks' final folders.
+        var finalRound: FileTree?
         /// Whether its node's report of the end was checked.
         var isReported = false
     }
 
     var attempts: [ContainerID: Attempt] = [:]
+    /// What the part of a rank holds.
+    var parts: [BlobDigest: (id: ContainerID, content: VirtualFolder.Content)] = [:]
+    /// Numbers the different sets of parts that were merged.
+    var rounds: [[BlobDigest?]: Int] = [:]
     /// When each claim on a task with checkpoints was granted.
     var grants: [ContainerID: Int64] = [:]
     /// The first grant of each task since its program last started.

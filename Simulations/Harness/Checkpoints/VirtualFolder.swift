@@ -6,7 +6,7 @@ import Model
 /// a program that is killed may leave half of one.
 struct VirtualFolder {
     /// What the folder holds.
-    enum Content: Equatable {
+    enum Content: Hashable {
         /// What was put there before the start.
         case restored(FileTree?)
         /// The attempt's save with this number.
@@ -41,6 +41,21 @@ struct VirtualFolder {
         if let exit = end.exit, exit.code < 128 { return .saved(count + 1) }
         let isWhole = count == saveCount(begunBy: end.time - VirtualFolder.saveTime)
         return isWhole ? lastWhole(at: end.time) : .torn(count)
+    }
+
+    /// What a reading at this time finds.
+    func content(at time: Int64) -> Content? {
+        end.map { $0.time <= time } == true ? left : lastWhole(at: time)
+    }
+
+    /// From when on a reading finds this content.
+    func firstTime(of content: Content) -> Int64 {
+        switch content {
+        case .restored: started ?? 0
+        case .torn: end?.time ?? 0
+        case .saved(let number):
+            min((started ?? 0) + Int64(number) * pace + VirtualFolder.saveTime, end?.time ?? .max)
+        }
     }
 
     /// Whether nothing was written since before the stop.

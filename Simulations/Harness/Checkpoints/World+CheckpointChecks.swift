@@ -112,7 +112,26 @@ extension World {
                 checker.fail("\(machine.name) no longer says where \(id) began", at: now)
             }
             checkFinal(of: id, attempt, status.checkpoint, on: machine)
+            checkSetAside(of: id, attempt, status, on: machine)
         }
+    }
+
+    /// A folder that the store has set aside stays with its task, until later ones take its place.
+    private func checkSetAside(
+        of id: ContainerID, _ attempt: CheckpointLedger.Attempt, _ status: TaskStatus,
+        on machine: Machine
+    ) {
+        guard let (tree, life) = attempt.setAside, life == machine.life,
+            status.setAside.count < SetAsideCheckpoint.countMax, !attempt.isForfeited,
+            !isOverdue(attempt), !status.setAside.contains(where: { $0.checkpoint.tree == tree })
+        else { return }
+        checker.fail("\(machine.name) has discarded the doubtful folder of \(id)", at: now)
+    }
+
+    /// Whether the core may have given up waiting for the final checkpoint.
+    private func isOverdue(_ attempt: CheckpointLedger.Attempt) -> Bool {
+        let waited = Duration.nanoseconds(now - (attempt.finalAsked ?? now))
+        return waited * VirtualClock.rateMax >= blobTiming.storeWait
     }
 
     /// A recorded checkpoint is whole, and a periodic one is on two disks unless its node is alone.
@@ -143,13 +162,19 @@ extension World {
         of id: ContainerID, _ attempt: CheckpointLedger.Attempt, _ newest: Checkpoint?,
         on machine: Machine
     ) {
-        let folder = attempt.folder
-        let waited = Duration.nanoseconds(now - (attempt.finalAsked ?? now))
-        guard let exit = folder.end?.exit, exit.code < 128 || folder.wasQuiet && exit.code != 137,
-            case .saved? = folder.left, let left = folder.left.flatMap({ tree(of: $0, id) }),
-            !attempt.isForfeited, !attempt.wasFinalRefused,
-            waited * VirtualClock.rateMax < blobTiming.storeWait, newest?.token ?? .zero <= id.token
+        guard !attempt.isForfeited, !attempt.wasFinalRefused, !isOverdue(attempt),
+            newest?.token ?? .zero <= id.token
         else { return }
+        let folder = attempt.folder
+        var left = attempt.finalRound
+        if ranks.containers[id] != nil {
+            checkFinalRound(of: id, attempt, on: machine)
+        } else if let exit = folder.end?.exit,
+            exit.code < 128 || folder.wasQuiet && exit.code != 137, case .saved? = folder.left
+        {
+            left = folder.left.flatMap { tree(of: $0, id) }
+        }
+        guard let left else { return }
         guard newest?.tree != left else { return count(.finalCheckpointKept) }
         checker.fail("\(machine.name) reported the end of \(id) without its last save", at: now)
     }
@@ -159,15 +184,21 @@ extension World {
     /// Why a node's table needs the tree of a task's checkpoint.
     func need(ofCheckpoint tree: BlobDigest, of task: TaskID, on machine: Machine) -> TreeNeed? {
         let chunk = arrayChecker.chunk(of: task)
-        guard let status = machine.node?.ask({ chunk.flatMap($0.chunk) ?? $0.task(task) }),
-            status.checkpoint?.tree.digest == tree
+        guard let status = machine.node?.ask({ chunk.flatMap($0.chunk) ?? $0.task(task) })
         else { return nil }
+        guard status.checkpoint?.tree.digest == tree else {
+            let others = status.setAside.map(\.checkpoint) + [status.previousCheckpoint]
+            return others.contains { $0?.tree.digest == tree } ? .outputs : nil
+        }
         return status.state.isTerminal ? .outputs : .checkpoint
     }
 
-    /// The newest checkpoint of each task that the cluster keeps.
+    /// The checkpoints, and the folders set aside, of each task that the cluster keeps.
     func keptCheckpoints(of job: Job) -> [BlobDigest] {
         guard job.spec.checkpoint != nil, !checker.isCollected(job.id) else { return [] }
-        return machines.first?.node?.task(job.id)?.checkpoint.map { [$0.tree.digest] } ?? []
+        guard let status = machines.first?.node?.task(job.id) else { return [] }
+        let all =
+            [status.checkpoint, status.previousCheckpoint] + status.setAside.map(\.checkpoint)
+        return all.compactMap { $0?.tree.digest }
     }
 }

@@ -9,15 +9,15 @@ extension World {
         switch command {
         case .create(let spec, _):
             checkImportedCheckpoints(of: spec, id, on: machine)
-            guard let settings = spec.checkpoint, spec.owningTask == nil else { return }
+            guard let settings = spec.checkpoint else { return }
             let pace = checkpoints.random.nanoseconds(.milliseconds(300), .seconds(3))
             checkpointLedger.attempts[id] = CheckpointLedger.Attempt(
                 machine: machine.index, life: machine.life,
                 folder: VirtualFolder(restored: settings.start, pace: pace))
-            if let tree = settings.start?.tree.digest {
+            if let tree = settings.start?.tree.digest, spec.owningTask == nil {
                 checkWhole(tree, of: id.task, for: id, on: machine)
             }
-        case .start: checkResumption(of: id, on: machine)
+        case .start where ranks.containers[id]?.rank ?? 0 == 0: checkResumption(of: id, on: machine)
         case .noteEnd(let cause):
             guard let folder = checkpointLedger.attempts[id]?.folder else { return }
             checkpointLedger.attempts[id]?.folder.stopped = folder.stopped ?? now
@@ -52,24 +52,39 @@ extension World {
             }
             return .notStored(CheckpointFailure(machine.disk.isFull ? .noSpace : .failed))
         }
+        guard request.step == .whole else { return storeStep(request, of: id, folder, on: machine) }
         if request.occasion == .killed, !folder.wasQuiet {
-            count(.checkpointInterrupted)
-            return .notStored(CheckpointFailure(.interrupted))
+            return setAside(folder.left.flatMap { tree(of: $0, id) }, of: id, on: machine)
         }
         let content = request.occasion == .periodic ? folder.lastWhole(at: now) : folder.left
         guard let tree = content.flatMap({ tree(of: $0, id) }) else {
             return .notStored(CheckpointFailure(.empty))
         }
-        guard tree.digest != request.previous else { return .unchanged }
+        return tree.digest == request.previous ? .unchanged : keep(tree, on: machine)
+    }
+
+    /// Stores a folder that may hold half a save.
+    func setAside(_ tree: FileTree?, of id: ContainerID, on machine: Machine) -> CheckpointResult {
+        count(.checkpointInterrupted)
+        guard let tree else { return .notStored(CheckpointFailure(.interrupted)) }
+        checkpointLedger.attempts[id]?.setAside = (tree, machine.life)
+        store(tree, on: machine)
+        return .setAside(tree, CheckpointFailure(.interrupted))
+    }
+
+    /// Stores a whole folder.
+    func keep(_ tree: FileTree, on machine: Machine) -> CheckpointResult {
         checkpointLedger.stored[tree.digest] = checkpointLedger.stored[tree.digest] ?? now
         store(tree, on: machine)
         return .stored(tree)
     }
 
+    /// Open tasks pin their checkpoints, which must leave room in a tight budget.
+    var checkpointSizeBytes: UInt64? { files.isBudgetTight ? 10_000 : nil }
+
     /// The tree of a folder's content; `nil` for an empty one.
     func tree(of content: VirtualFolder.Content, _ id: ContainerID) -> FileTree? {
-        // Open tasks pin their checkpoints, which must leave room in a tight budget.
-        let sizeBytes: UInt64? = files.isBudgetTight ? 10_000 : nil
+        let sizeBytes = checkpointSizeBytes
         return switch content {
         case .restored(let tree): tree
         case .saved(let number):

@@ -106,10 +106,10 @@ enum Description {
             "stored outputs of \(id): \(names(outputs.trees.map(\.digest))) \(outputs.failure ?? "")"
         case .snapshotTaken(let id, let result):
             "took snapshot \(id.value): \(result.map(\.digest.short))"
-        case .checkpointStored(let id, let occasion, .stored(let tree)):
-            "stored checkpoint of \(id), \(occasion): \(tree.digest.short)"
-        case .checkpointStored(let id, let occasion, let result):
-            "no new checkpoint of \(id), \(occasion): \(result)"
+        case .checkpointStored(let id, let request, .stored(let tree)):
+            "stored checkpoint of \(id), \(request.occasion), \(request.step): \(tree.digest.short)"
+        case .checkpointStored(let id, let request, let result):
+            "no new checkpoint of \(id), \(request.occasion), \(request.step): \(result)"
         }
     }
 

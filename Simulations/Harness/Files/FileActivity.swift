@@ -40,6 +40,12 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case finalCheckpointKept
     /// A killed program's folder was not taken.
     case checkpointInterrupted
+    /// The folders of several ranks were merged while they ran.
+    case roundMerged
+    /// The same at their attempt's end.
+    case finalRoundMerged
+    /// A rank's folder changed during a round.
+    case roundRepeated
     /// A daemon asked for a checkpoint of an earlier daemon's container.
     case checkpointAfterRestart
     /// An attempt started from a checkpoint.

@@ -14,7 +14,11 @@ enum TreeSource: Hashable {
     /// The files of a running attempt.
     case snapshot(ContainerID, SnapshotID)
     /// The checkpoint folder after an attempt's save, or in the middle of it.
+    ///
+    /// For a task with ranks it is a merge, which is whole if all ranks held its parts at one time.
     case checkpoint(ContainerID, save: Int, isWhole: Bool)
+    /// One rank's folder, as its part of a round.
+    case part(ContainerID, save: Int, isWhole: Bool)
 }
 
 /// The file trees that exist in a world; each source has a digest of its own.
@@ -68,6 +72,7 @@ struct TreeLibrary {
         case .snapshot(let id, let snapshot): [4, snapshot.value] + words(of: id)
         case .checkpoint(let id, let save, let isWhole):
             [isWhole ? 6 : 7, UInt64(save)] + words(of: id)
+        case .part(let id, let save, let isWhole): [isWhole ? 8 : 9, UInt64(save)] + words(of: id)
         }
     }
 

@@ -106,7 +106,7 @@ extension World {
             tell(machine, .blobs(.snapshotTaken(snapshot, result)))
         case .storeCheckpoint(let id, let request):
             let result = storeCheckpoint(request, of: id, on: machine)
-            tell(machine, .blobs(.checkpointStored(id, request.occasion, result)))
+            tell(machine, .blobs(.checkpointStored(id, request, result)))
         case .readLog(let read, _, let tree, let start):
             var chunk: LogChunk?
             if machine.blobs.has(tree), case .log(let id)? = files.library.source(of: tree) {

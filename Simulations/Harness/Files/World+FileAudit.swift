@@ -81,7 +81,7 @@ extension World {
         switch files.library.source(of: tree) {
         case .outputs(let id), .log(let id), .checkpoint(let id, _, _):
             job(owning: id.task).flatMap { machine.node?.task($0.id) } != nil
-        case .inputs, .software, .snapshot, nil: false
+        case .inputs, .software, .snapshot, .part, nil: false
         }
     }
 

@@ -205,7 +205,7 @@ extension World {
             return known.contains { !$0.state.isTerminal } ? .openInputs : .endedInputs
         case .outputs(let id), .log(let id): return need(of: tree, leftBy: id.task, on: machine)
         case .checkpoint(let id, _, _): return need(ofCheckpoint: tree, of: id.task, on: machine)
-        case .snapshot, nil: return nil
+        case .snapshot, .part, nil: return nil
         }
     }
 
@@ -242,7 +242,7 @@ extension World {
         case .inputs, .software: clients.jobs.filter { $0.uploads.contains { $0.digest == tree } }
         case .outputs(let id), .log(let id), .checkpoint(let id, _, _):
             [job(owning: id.task)].compactMap { $0 }
-        case .snapshot, nil: []
+        case .snapshot, .part, nil: []
         }
     }
 

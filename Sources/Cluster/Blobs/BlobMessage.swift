@@ -20,6 +20,10 @@ enum BlobMessage: Equatable {
     case checkpointQuery(UInt64, TaskID)
     /// The checkpoints that the sender's table has.
     case checkpointAnswer(UInt64, CheckpointRegister)
+    /// Read or confirm your rank's checkpoint folder. Only for nodes with `FeatureLevel.release4`.
+    case partQuery(PartQuery)
+    /// What has come of that.
+    case partAnswer(PartAnswer)
 
     /// A tree that a peer is asked to keep.
     struct KeepRequest: Equatable, Sendable {
@@ -56,6 +60,8 @@ enum BlobMessage: Equatable {
         case forgotten = 7
         case checkpointQuery = 8
         case checkpointAnswer = 9
+        case partQuery = 10
+        case partAnswer = 11
     }
 }
 
@@ -99,6 +105,12 @@ extension BlobMessage: WireCodable {
         case .checkpointAnswer(let id, let register):
             begin(.checkpointAnswer, id)
             register.encode(into: &writer)
+        case .partQuery(let query):
+            begin(.partQuery, query.round)
+            query.encode(into: &writer)
+        case .partAnswer(let answer):
+            begin(.partAnswer, answer.query.round)
+            answer.encode(into: &writer)
         }
     }
 
@@ -129,6 +141,8 @@ extension BlobMessage: WireCodable {
         case .checkpointQuery: self = .checkpointQuery(number, try TaskID(from: &reader))
         case .checkpointAnswer:
             self = .checkpointAnswer(number, try CheckpointRegister(from: &reader))
+        case .partQuery: self = .partQuery(try PartQuery(round: number, from: &reader))
+        case .partAnswer: self = .partAnswer(try PartAnswer(round: number, from: &reader))
         }
     }
 

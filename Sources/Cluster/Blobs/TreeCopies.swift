@@ -31,6 +31,7 @@ struct TreeCopies: Sendable {
         let request: BlobMessage.KeepRequest
         /// How many peers must store the tree.
         let wanted: Int
+        let preferred: NodeID?
         let end: Instant
         var lastProgress: Instant
         var asked: [Peer] = []
@@ -70,12 +71,13 @@ struct TreeCopies: Sendable {
     /// Starts a wait for `wanted` peers; it ends with `Command.copied`.
     mutating func start(
         _ id: UInt64, for owner: Owner, _ request: BlobMessage.KeepRequest, wanted: Int,
-        peers: [NodeID], at now: Instant
+        preferring preferred: NodeID? = nil, peers: [NodeID], at now: Instant
     ) -> [Action] {
         guard !isFull else { return [.trees(.copied(request.tree, for: owner, holders: []))] }
         waitCounts[request.tree, default: 0] += 1
         waits[id] = Wait(
-            owner: owner, request: request, wanted: wanted, end: now + timing.copyTimeMax,
+            owner: owner, request: request, wanted: wanted, preferred: preferred,
+            end: now + timing.copyTimeMax,
             lastProgress: now)
         return poll(id, peers: peers, at: now)
     }
@@ -136,7 +138,9 @@ struct TreeCopies: Sendable {
         if more > 0 {
             let asked = Set(wait.asked.map(\.node))
             let rest = peers.filter { !asked.contains($0) }
-            added = Array(Rendezvous.ranked(rest, for: wait.request.tree).prefix(more))
+            let ranked = Rendezvous.ranked(rest, for: wait.request.tree)
+            let first = ranked.filter { $0 == wait.preferred }
+            added = Array((first + ranked.filter { $0 != wait.preferred }).prefix(more))
         }
         guard !pending.isEmpty || !added.isEmpty else { return finish(id) }
         waits[id]?.asked += added.map { Peer(node: $0, lastHeard: now, lastProgress: now) }

@@ -68,6 +68,7 @@ struct TreeIndex: Sendable {
     private var arraysAndDependents: Set<TaskID> = []
     private var timedTasks: Set<TaskID> = []
     private var release3Tasks: Set<TaskID> = []
+    private var release4Tasks: Set<TaskID> = []
     /// How often each submitter's records name each tree.
     private var claims: [Claim: Int32] = [:]
     /// The arrays whose result pages, which have no submitter, came before their own record.
@@ -80,6 +81,7 @@ struct TreeIndex: Sendable {
 
     /// The level that a node needs to understand every task in the table.
     var requiredFeatures: FeatureLevel {
+        guard release4Tasks.isEmpty else { return .release4 }
         guard release3Tasks.isEmpty else { return .release3 }
         guard timedTasks.isEmpty else { return .schedules }
         guard arraysAndDependents.isEmpty else { return .arrays }
@@ -108,6 +110,7 @@ struct TreeIndex: Sendable {
         if spec.array != nil || !spec.dependencies.isEmpty { arraysAndDependents.insert(task) }
         if spec.requiredFeatures == .schedules { timedTasks.insert(task) }
         if spec.requiredFeatures == .release3 { release3Tasks.insert(task) }
+        if spec.requiredFeatures == .release4 { release4Tasks.insert(task) }
         if unclaimed.remove(task) != nil { claimParts(of: task, for: spec.submitter) }
         var changed = name(TreeIndex.references(of: record), in: record, table)
         for sketch in spec.sketches { uses[sketch.tree]?.sketch = sketch }
@@ -130,6 +133,7 @@ struct TreeIndex: Sendable {
         arraysAndDependents.remove(task)
         timedTasks.remove(task)
         release3Tasks.remove(task)
+        release4Tasks.remove(task)
         if let entry = entries[task], let number = entry.chunk, table.record(entry.owner) != nil,
             entry.references.contains(where: { $0.role != .inputs }),
             !table.isPaged(ChunkID(array: entry.owner, number: number)),
@@ -249,13 +253,14 @@ struct TreeIndex: Sendable {
             let reference = Reference(tree: tree, role: outcome == nil ? .pinned : .inputs)
             found.append((reference, attempts.last { $0.started != nil }?.node, nil))
         }
-        // The newest checkpoint of an ended task is kept like its outputs.
-        for checkpoint in record.checkpoints.prefix(
-            outcome == nil ? CheckpointRegister.countMax : 1)
-        {
+        // Those of an ended task, and folders that are set aside, are kept like its outputs.
+        let kept = record.checkpoints.prefix(CheckpointRegister.countMax)
+        let checkpoints =
+            (kept + (record.finalPart.map { [$0] } ?? [])).map { ($0, outcome == nil) }
+            + record.setAside.map { ($0.checkpoint, false) }
+        for (checkpoint, isPinned) in checkpoints {
             let reference = Reference(
-                tree: checkpoint.tree.digest, role: outcome == nil ? .pinned : .files,
-                isCheckpoint: true)
+                tree: checkpoint.tree.digest, role: isPinned ? .pinned : .files, isCheckpoint: true)
             found.append((reference, attempts.last { $0.token == checkpoint.token }?.node, nil))
         }
         for row in attempts where row.phase.isTerminal {

@@ -9,8 +9,8 @@ struct TreeService: Sendable {
     enum Command {
         /// Get a tree onto this node; ends with `Action.treeArrived` or `.treeUnavailable`.
         case need(BlobDigest)
-        /// Wait until this many nodes, this one included, store a tree.
-        case copy(BlobDigest, for: TreeCopies.Owner, copies: Int)
+        /// Wait until this many nodes, this one included, store a tree; one peer may be asked first.
+        case copy(BlobDigest, for: TreeCopies.Owner, copies: Int, preferring: NodeID? = nil)
         /// Find the peers that store a tree.
         case locate(BlobDigest, for: TreeSearches.Owner)
         /// Remember that a peer has just made a tree that no task names.
@@ -77,8 +77,8 @@ struct TreeService: Sendable {
         case .need(let tree):
             guard stored[tree] == nil else { return [.treeArrived(tree)] }
             return fetches.need(tree, isNeeded: true, peers: peers)
-        case .copy(let tree, let owner, let count):
-            return copy(tree, for: owner, count: count, at: now)
+        case .copy(let tree, let owner, let count, let first):
+            return copy(tree, for: owner, count: count, preferring: first, at: now)
         case .locate(let tree, let owner): return search([tree], for: owner, at: now)
         case .hint(let tree, let holder):
             hints = hints.suffix(TreeService.hintsMax - 1) + [(tree, holder)]
@@ -101,7 +101,8 @@ struct TreeService: Sendable {
     /// A task's record has changed, or was collected.
     mutating func taskChanged(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
         let record = table.record(task)
-        let checkpoints = record?.spec.checkpoint == nil ? [] : index.checkpoints(of: task)
+        let hasCheckpoints = record?.spec.checkpoint != nil || record?.isRank == true
+        let checkpoints = hasCheckpoints ? index.checkpoints(of: task) : []
         let trees = record.map { index.update($0, table) } ?? index.remove(task, table)
         for sketch in record?.spec.sketches ?? [] { stored.describe(sketch) }
         return trees.flatMap { tree in
@@ -281,7 +282,8 @@ struct TreeService: Sendable {
     }
 
     private mutating func copy(
-        _ tree: BlobDigest, for owner: TreeCopies.Owner, count: Int, at now: Instant
+        _ tree: BlobDigest, for owner: TreeCopies.Owner, count: Int, preferring first: NodeID?,
+        at now: Instant
     ) -> [Action] {
         var isUrgent = true
         if case .repair = owner { isUrgent = index[tree]?.isPinned == true }
@@ -291,7 +293,8 @@ struct TreeService: Sendable {
         let request = BlobMessage.KeepRequest(
             tree: tree, diskBytes: stored[tree]?.diskBytes ?? 0, isUrgent: isUrgent)
         return copies.start(
-            counter.next(), for: owner, request, wanted: count - 1, peers: keepers, at: now)
+            counter.next(), for: owner, request, wanted: count - 1, preferring: first,
+            peers: keepers, at: now)
     }
 
     private mutating func copied(

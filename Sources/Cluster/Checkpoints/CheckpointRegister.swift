@@ -10,7 +10,7 @@ package struct CheckpointRegister: Hashable, Sendable {
         var token: FencingToken
         /// Drawn like a checkpoint's.
         var sequence: UInt64
-        /// `nil` when the folder was unchanged, which ends an earlier warning.
+        /// `nil` only from release 0.3.0, where an unchanged folder ends a warning.
         var failure: CheckpointFailure?
 
         fileprivate func precedes(_ other: Note) -> Bool {
@@ -68,9 +68,7 @@ extension CheckpointRegister: WireCodable {
         note.token.encode(into: &writer)
         writer.varint(note.sequence)
         writer.bool(note.failure != nil)
-        guard let failure = note.failure else { return }
-        writer.string(failure.cause.rawValue)
-        writer.string(failure.detail)
+        note.failure?.encode(into: &writer)
     }
 
     /// Reads them, within their bounds.
@@ -83,12 +81,7 @@ extension CheckpointRegister: WireCodable {
         }
         guard try reader.bool() else { return }
         note = Note(token: try FencingToken(from: &reader), sequence: try reader.varint())
-        guard try reader.bool() else { return }
-        let limit = CheckpointFailure.detailSizeBytesMax
-        guard let cause = CheckpointFailure.Cause(rawValue: try reader.string(max: limit)) else {
-            throw .malformed
-        }
-        note?.failure = CheckpointFailure(cause, detail: try reader.string(max: limit))
+        if try reader.bool() { note?.failure = try CheckpointFailure(from: &reader) }
     }
 }
 
@@ -116,6 +109,11 @@ extension TaskRecord {
         var spec = spec
         spec.checkpoint?.start = newest
         return spec
+    }
+
+    /// The part of a checkpoint that a rank has left for rank 0 to merge, while that may need it.
+    var finalPart: Checkpoint? {
+        isRank && outcome == nil ? latestAttempt?.outputs.checkpoint : nil
     }
 
     /// What the folder of an earlier daemon's attempt was last known to hold.

@@ -4,12 +4,14 @@ import Model
 ///
 /// A periodic one is recorded once a second node has its tree, so it never displaces a checkpoint that
 /// would survive this node. A final one is recorded at once; `AttemptEndings` waits for its copy.
+/// With several nodes, rank 0 has `CheckpointRounds` do the storing, and another rank takes only its
+/// final part.
 struct CheckpointTaker: Sendable {
     /// What the taker reads about the rest of the node, for one attempt.
     struct Context {
         /// What the table knows of the task's checkpoints.
         let register: CheckpointRegister
-        /// Whether the attempt's program runs, and its claim is not forfeited.
+        /// Whether the program runs, or as rank 0 has succeeded before the others, under a live claim.
         let isRunning: Bool
         /// Whether no other node could take a copy, and this one has a lease all the same.
         let isAlone: Bool
@@ -39,7 +41,10 @@ struct CheckpointTaker: Sendable {
         case finishing
     }
 
+    private enum Role: Sendable { case single, rankZero, otherRank }
+
     private struct Attempt: Sendable {
+        let role: Role
         let spec: CheckpointSpec
         let files: TaskFiles
         /// The last checkpoint that it recorded, or else the one that it began with.
@@ -49,6 +54,7 @@ struct CheckpointTaker: Sendable {
         var step = Step.idle
         /// Whether an interval has passed since the current step's checkpoint was asked for.
         var isDue = false
+        var hasRemarked = false
     }
 
     private let storeWait: Duration
@@ -67,6 +73,13 @@ struct CheckpointTaker: Sendable {
         guard attempts[id] == nil, let attempt = attempt(spec) else { return [] }
         attempts[id] = attempt
         return [.timer(.checkpoints(.interval(id)), due: now + attempt.spec.interval)]
+    }
+
+    /// Takes a periodic checkpoint without waiting for the interval.
+    mutating func takeNow(_ id: ContainerID, _ context: Context) -> [Action] {
+        guard attempts[id]?.step == .idle, context.isRunning else { return [] }
+        attempts[id]?.isDue = true
+        return rest(id, context)
     }
 
     /// The program has exited; ends with the supervisor's `checkpointTaken`.
@@ -114,10 +127,12 @@ struct CheckpointTaker: Sendable {
         // It stands in for the final one, should that fail.
         guard step != .finishing else { return discards }
         if case .notStored(let failure) = result {
-            return note(failure, of: id, context) + rest(id, context)
+            // A rank is ending, and the final checkpoint tells what comes of that.
+            let warning = failure.cause == .interrupted ? [] : note(failure, of: id, context)
+            return warning + rest(id, context)
         }
         guard let tree = attempts[id]?.pending?.tree.digest else {
-            return discards + note(nil, of: id, context) + rest(id, context)
+            return discards + rest(id, context)
         }
         attempts[id]?.step = .copying
         guard !mutation.isOn(.recordsUncopiedCheckpoints) else {
@@ -135,11 +150,25 @@ struct CheckpointTaker: Sendable {
         return record(id, sequence: nextSequence(of: id, context)) + rest(id, context)
     }
 
+    /// Records a remark, unless the attempt has made one.
+    mutating func remark(_ remark: CheckpointRemark, on id: ContainerID) -> [Action] {
+        guard attempts[id]?.hasRemarked == false else { return [] }
+        attempts[id]?.hasRemarked = true
+        let extras = CheckpointExtras(remark: .init(token: id.token, remark: remark))
+        return [
+            .table(.writeCheckpointExtras(id.task, extras)),
+            .notice(.warning, "task \(id.task): \(remark.message)"),
+        ]
+    }
+
     // MARK: Steps
 
     private func attempt(_ spec: TaskSpec) -> Attempt? {
-        spec.checkpoint.map {
-            Attempt(spec: $0, files: spec.files ?? TaskFiles(inputs: nil), recorded: $0.start)
+        let role: Role = spec.ranks == nil ? .single : spec.leadsRanks ? .rankZero : .otherRank
+        return spec.checkpoint.map {
+            Attempt(
+                role: role, spec: $0, files: spec.files ?? TaskFiles(inputs: nil),
+                recorded: role == .otherRank ? nil : $0.start)
         }
     }
 
@@ -158,11 +187,15 @@ struct CheckpointTaker: Sendable {
         _ id: ContainerID, _ occasion: CheckpointRequest.Occasion, _ context: Context
     ) -> [Action] {
         guard let attempt = attempts[id] else { return [] }
-        // With a pending tree, "unchanged" could refer to either. And a damaged tree is stored again.
-        let previous = attempt.pending == nil ? attempt.recorded?.tree.digest : nil
-        let request = CheckpointRequest(
+        // With a pending tree, "unchanged" could refer to either; but a round needs a tree to build on.
+        // And a damaged tree is stored again.
+        let isClear = attempt.pending == nil || attempt.role == .rankZero
+        let previous = isClear ? attempt.recorded?.tree.digest : nil
+        var request = CheckpointRequest(
             spec: attempt.spec, files: attempt.files, occasion: occasion,
             previous: previous.flatMap { context.storedTrees[$0]?.digest })
+        if attempt.role == .rankZero { return [.checkpoints(.startRound(id, request))] }
+        if attempt.role == .otherRank { request.step = .read(round: nil) }
         return [.store(.storeCheckpoint(id, request))]
     }
 
@@ -171,15 +204,19 @@ struct CheckpointTaker: Sendable {
         -> [Action]
     {
         guard let attempt = attempts[id] else { return [] }
-        let tree: FileTree?
+        var tree: FileTree?
+        var actions: [Action] = []
         switch result {
-        case .stored(let stored): tree = stored == attempt.recorded?.tree ? nil : stored
-        case .unchanged: tree = nil
-        case .notStored: return []
+        case .stored(let stored): tree = stored
+        case .storedWithRemark(let stored, let text):
+            (tree, actions) = (stored, remark(text, on: id))
+        case .unchanged: break
+        case .notStored, .setAside: return []
         }
-        guard tree != attempt.pending?.tree else { return [] }
+        if tree == attempt.recorded?.tree { tree = nil }
+        guard tree != attempt.pending?.tree else { return actions }
         attempts[id]?.pending = tree.map { ($0, context.wallTime) }
-        return attempt.pending.map { [.trees(.supersede($0.tree.digest))] } ?? []
+        return actions + (attempt.pending.map { [.trees(.supersede($0.tree.digest))] } ?? [])
     }
 
     private mutating func conclude(
@@ -187,12 +224,18 @@ struct CheckpointTaker: Sendable {
     ) -> [Action] {
         guard attempts[id]?.step == .finishing else { return [] }
         var actions = take(result, of: id, context)
-        if case .notStored(let failure) = result {
+        switch result {
+        case .notStored(let failure), .setAside(_, let failure):
             actions += record(id, sequence: nextSequence(of: id, context))
             actions += note(failure, of: id, sequence: Checkpoint.finalSequence, context)
-        } else {
+        case .stored, .storedWithRemark, .unchanged:
             actions += record(id, sequence: Checkpoint.finalSequence)
-            actions += note(nil, of: id, sequence: Checkpoint.finalSequence, context)
+        }
+        if case .setAside(let tree, _) = result, !mutation.isOn(.discardsDoubtfulFolders) {
+            let folder = Checkpoint(
+                token: id.token, sequence: Checkpoint.finalSequence, tree: tree,
+                time: context.wallTime)
+            actions.append(.setAside(folder, of: id.task, because: .interrupted))
         }
         let last = attempts.removeValue(forKey: id)?.recorded
         return actions + [.supervisor(.checkpointTaken(id, last))]
@@ -204,22 +247,24 @@ struct CheckpointTaker: Sendable {
         let checkpoint = Checkpoint(token: id.token, sequence: sequence, tree: tree, time: time)
         attempts[id]?.pending = nil
         attempts[id]?.recorded = checkpoint
+        // A rank's part goes into its row alone.
+        guard attempts[id]?.role != .otherRank else { return [] }
         return [.table(.writeCheckpoints(id.task, CheckpointRegister(checkpoint)))]
     }
 
-    /// Sets or ends the task's warning, unless that would change nothing.
+    /// Sets the task's warning, unless that would change nothing; only a newer checkpoint ends it.
     private func note(
-        _ failure: CheckpointFailure?, of id: ContainerID, sequence: UInt64? = nil,
+        _ failure: CheckpointFailure, of id: ContainerID, sequence: UInt64? = nil,
         _ context: Context
     ) -> [Action] {
         let warning = context.register.warning
-        guard failure != warning || sequence != nil && failure != nil else { return [] }
+        guard failure != warning || sequence != nil else { return [] }
         let note = CheckpointRegister.Note(
             token: id.token, sequence: sequence ?? nextSequence(of: id, context), failure: failure)
         let write = Action.table(.writeCheckpoints(id.task, CheckpointRegister(note: note)))
-        guard let failure, failure.cause != warning?.cause else { return [write] }
+        guard failure.cause != warning?.cause else { return [write] }
         let text = "task \(id.task): its checkpoint was not stored: \(failure.message)"
-        return [write, .notice(.warning, text)]
+        return (attempts[id]?.role == .otherRank ? [] : [write]) + [.notice(.warning, text)]
     }
 
     /// A sequence above all that the attempt has used.
@@ -232,5 +277,15 @@ struct CheckpointTaker: Sendable {
         return min(
             max(min(known, Checkpoint.finalSequence) + 1, milliseconds),
             Checkpoint.finalSequence - 1)
+    }
+}
+
+extension Action {
+    /// Keeps a folder with its task, although no attempt starts from it by itself.
+    static func setAside(
+        _ folder: Checkpoint, of task: TaskID, because cause: SetAsideCheckpoint.Cause
+    ) -> Action {
+        let extras = CheckpointExtras(setAside: SetAsideCheckpoint(folder, cause: cause))
+        return .table(.writeCheckpointExtras(task, extras))
     }
 }

@@ -62,6 +62,8 @@ enum StatusReport {
         // The record may know of a newer one than the attempt that ended the task.
         status.outputs.checkpoint = nil
         status.checkpoint = record.checkpoints.first
+        status.previousCheckpoint = record.checkpoints.dropFirst().first
+        (status.setAside, status.checkpointRemark) = (record.setAside, record.checkpointRemark)
         status.checkpointWarning = record.knownCheckpoints.warning
         status.usage = attempt?.usage
         status.attempts = record.attempts.map { self.attempt($0, of: record, membership) }

@@ -28,9 +28,9 @@ enum Adoption {
         allocation.claim.spec.checkpoint?.start = record.lastCheckpoint(of: row)
         allocation.claim.preemptionCount = record.preemptionCount(before: id.token)
         if record.spec.ranks != nil {
-            allocation.claim.rank = RankDuty(
-                serving: row.reason.rankZero ?? id.token,
-                of: table.record(record.spec.owningTask ?? id.task))
+            let task = table.record(record.spec.owningTask ?? id.task)
+            allocation.claim.rank = RankDuty(serving: row.reason.rankZero ?? id.token, of: task)
+            if record.isRank { allocation.claim.spec.checkpoint = task?.spec.checkpoint }
         }
         // It may hold more devices than it asked for, if its record was unreadable.
         allocation.claim.spec.resources.counts =

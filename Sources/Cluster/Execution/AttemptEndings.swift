@@ -54,7 +54,7 @@ struct AttemptEndings: Sendable {
         var allocation = allocation
         allocation.ended = min(allocation.ended ?? context.wallTime, context.wallTime)
         steps[id] = .storing(allocation, exit, nil)
-        if spec.takesCheckpoints, !mutation.isOn(.skipsFinalCheckpoint) {
+        if spec.checkpoint != nil, !mutation.isOn(.skipsFinalCheckpoint) {
             return markExit(of: id, table) + [.checkpoints(.finish(id, spec, exit))]
         }
         let needsMark = allocation.filesToKeep != nil || !context.isLeaseHeld
@@ -185,7 +185,12 @@ struct AttemptEndings: Sendable {
     ) -> [Action] {
         let id = allocation.id
         steps[id] = .copying(Set(trees.map(\.digest)), settlement: settlement)
-        let copies: [Action] = trees.map { .trees(.copy($0.digest, for: .outputs(id), copies: 2)) }
+        // Rank 0 needs a rank's part anyway, so its bytes move once.
+        let hasPart = allocation.spec.owningTask != nil && allocation.spec.checkpoint != nil
+        let first = hasPart ? allocation.spec.ranks?.roster?.entries.first?.node : nil
+        let copies: [Action] = trees.map {
+            .trees(.copy($0.digest, for: .outputs(id), copies: 2, preferring: first))
+        }
         if case .lock(.release) = settlement { return copies }
         guard !allocation.runsAgain(after: .loss) else { return copies }
         let due = now + AttemptEndings.lastAttemptWait

@@ -81,7 +81,8 @@ struct ContainerPreparer: Sendable {
         guard waited >= inputsWait, allocation.spec.ranks?.roster == nil else {
             return .ends(allocation.giveUp(MissingInputs.text(cause), context, table, membership))
         }
-        guard var resumption = allocation.resumption, resumption.checkpoint?.tree.digest == tree
+        guard var resumption = allocation.resumption, let missing = resumption.checkpoint,
+            missing.tree.digest == tree
         else {
             let reason = MissingInputs.finalText(cause, after: waited)
             return .ends(AttemptReport(allocation, context).cannotRun(reason: reason).actions)
@@ -90,7 +91,8 @@ struct ContainerPreparer: Sendable {
         allocation.take(resumption)
         let next = resumption.checkpoint.map { "trying that of \($0.time)" } ?? "starting over"
         let notice = Action.notice(.warning, "task \(id.task): could not fetch \(cause); \(next)")
-        return .goesOn([notice] + fetch(for: &allocation, context))
+        let aside = Action.setAside(missing, of: id.task, because: .unfetched)
+        return .goesOn([notice, aside] + fetch(for: &allocation, context))
     }
 
     /// The image and all trees are here.

@@ -164,6 +164,9 @@ struct ContainerSupervisor: Sendable {
         live(id).map { $0.endCause != .forfeited && $0.claim.rank?.exit == nil } ?? false
     }
 
+    /// The allocation of a claim that this node holds.
+    subscript(id: ContainerID) -> Allocation? { allocations[id] }
+
     /// The claims whose allocation meets a condition, in order.
     func claims(where isIncluded: (Allocation) -> Bool = { _ in true }) -> [ContainerID] {
         allocations.values.filter(isIncluded).map(\.id).sorted()

@@ -7,7 +7,7 @@ extension TaskSpec {
     /// Whether the record counts against its submitter's limits; rank 0 does so for all ranks.
     var isLimited: Bool { !isPreemptible && owningTask == nil }
 
-    /// Whether its node stores checkpoints; the other ranks only start from rank 0's.
+    /// Whether its node chooses and records checkpoints; the other ranks only give it their parts.
     var takesCheckpoints: Bool { checkpoint != nil && owningTask == nil }
 
     /// What all ranks need together, if each needs so much.

@@ -13,10 +13,8 @@ extension Node {
             supervisor(.outputsStored(container, outputs), at: now, emit: emit)
         case .snapshotTaken(let id, let result):
             perform(snapshots.finish(id, result), at: now, emit: emit)
-        case .checkpointStored(let id, let occasion, let result):
-            let actions = checkpoints.stored(
-                id, occasion, result, checkpointContext(of: id, at: now))
-            perform(actions, at: now, emit: emit)
+        case .checkpointStored(let id, let request, let result):
+            perform([.checkpoints(.stored(id, request, result))], at: now, emit: emit)
         case .inventory, .stored, .lost, .progress, .fetched, .usage:
             perform(trees.handle(event, at: now), at: now, emit: emit)
         }
@@ -38,6 +36,8 @@ extension Node {
             return [.send(blobs: .checkpointAnswer(number, register), to: peer)]
         case .checkpointAnswer(let number, let register):
             return inquiries.answered(number, by: peer, register)
+        case .partQuery(let query): return asked(query, by: peer)
+        case .partAnswer(let answer): return [.checkpoints(.answered(answer))]
         }
     }
 
@@ -78,10 +78,12 @@ extension Node {
 
     mutating func treeArrived(_ tree: BlobDigest, at now: Instant) -> [Action] {
         supervisor.arrived(.tree(tree), trees.stored, at: now) + logs.treeArrived(tree)
+            + rounds.arrived(tree)
     }
 
     mutating func treeUnavailable(_ tree: BlobDigest, cause: String, at now: Instant) -> [Action] {
         supervisor.inputsFailed(tree, cause: cause, executionContext(at: now), table, membership)
             + logs.treeUnavailable(tree, table, membership, &queryCounter, at: now)
+            + rounds.unavailable(tree, cause: cause)
     }
 }

@@ -10,7 +10,8 @@ extension Node {
 
     /// The lowest level with which a node may join: an older one would ignore limits, too.
     var requiredFeatures: FeatureLevel {
-        let needed = limitLedger.limits.isInForce ? .release3 : trees.index.requiredFeatures
+        let needed = max(
+            limitLedger.limits.isInForce ? .release3 : .initial, trees.index.requiredFeatures)
         return min(needed, configuration.features)
     }
 

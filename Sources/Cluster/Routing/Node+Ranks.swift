@@ -17,7 +17,7 @@ extension Node {
         return current
     }
 
-    private var rankContext: RankContext {
+    var rankContext: RankContext {
         RankContext(
             table: table, membership: membership, voids: scheduler.voids,
             services: scheduler.holders.services)

@@ -33,6 +33,8 @@ enum NodeTimer: Sendable {
     case checkpoints(CheckpointTaker.Timer)
     /// For `CheckpointInquiries`: a query is to be repeated, or has taken too long.
     case checkpointInquiry(UInt64)
+    /// For `CheckpointRounds`: the queries of a round are to be repeated.
+    indirect case checkpointRound(ContainerID, UInt64)
     /// For `LimitLedger`: a task that the table does not show as held counts no longer.
     case limits(TaskID)
     case lifecycle(Lifecycle.Timer)

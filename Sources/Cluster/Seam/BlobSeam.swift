@@ -83,7 +83,7 @@ package enum BlobEvent: Hashable, Sendable {
     /// A snapshot is on disk, or was not taken.
     case snapshotTaken(SnapshotID, Result<FileTree, Refusal>)
     /// A checkpoint is on disk, or was not taken.
-    case checkpointStored(ContainerID, CheckpointRequest.Occasion, CheckpointResult)
+    indirect case checkpointStored(ContainerID, CheckpointRequest, CheckpointResult)
 }
 
 /// How a fetch from one peer ended.

@@ -36,6 +36,12 @@ package enum NodeMutation: String, MutationSwitch {
     case trustsKilledPrograms
     /// Starts from an older checkpoint without saying so.
     case hidesCheckpointCaveat
+    /// Forgets a folder that may be half-written instead of setting it aside.
+    case discardsDoubtfulFolders
+    /// Merges the folders of ranks without asking whether they have changed since they were read.
+    case skipsRoundConfirmation
+    /// Makes a final checkpoint of the ranks that are left.
+    case mergesWithoutLostRanks
     /// Lets any task use room that is kept for another.
     case givesKeptRoomAway
     /// Stops tasks for a higher priority, preemptible or not.

@@ -114,6 +114,8 @@ package struct TableReplica: Sendable {
             table.close(chunk: id, .init(outcome: outcome, token: token, time: wall), at: now)
         case .writeCheckpoints(let id, let register):
             table.mutate(id, at: now) { $0.boxedCheckpoints = Box(register) }
+        case .writeCheckpointExtras(let id, let extras):
+            table.mutate(id, at: now) { $0.boxedExtras = Box(extras) }
         case .writeRoster(let id, let roster): table.write(roster, of: id, at: now)
         case .fold(let array): table.fold(array, at: now)
         case .schedule(let change): table.write(change, at: now)

@@ -20,6 +20,8 @@ package enum TableEvent: Sendable {
     case closeChunk(ChunkID, TaskOutcome, token: FencingToken?, wall: WallTime)
     /// Join checkpoints into a task's record.
     indirect case writeCheckpoints(TaskID, CheckpointRegister)
+    /// Join a folder that is set aside, or a remark, into a task's record.
+    indirect case writeCheckpointExtras(TaskID, CheckpointExtras)
     /// Join a roster into a task's record, and give its ranks their records.
     indirect case writeRoster(TaskID, Roster)
     /// Add the results of an array's closed chunks to its summary and pages.

@@ -87,7 +87,7 @@ final class BlobService: Sendable {
             }
         case .storeCheckpoint(let id, let request):
             storeCheckpoint(of: id, request) {
-                report(.blobs(.checkpointStored(id, request.occasion, $0)))
+                report(.blobs(.checkpointStored(id, request, $0)))
             }
         case .readLog(let read, _, let tree, let start):
             Task { [logs] in report(.logRead(read, await logs.read(tree, from: start))) }
@@ -156,7 +156,7 @@ final class BlobService: Sendable {
         }
         let start = ContinuousClock.now
         runner.storeCheckpoint(of: id, request) { [self] result in
-            checkpoints.withLock { $0.record(result, request.occasion, after: .now - start) }
+            checkpoints.withLock { $0.record(result, request, after: .now - start) }
             answer(result)
         }
     }

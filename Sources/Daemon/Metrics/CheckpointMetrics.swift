@@ -13,17 +13,24 @@ struct CheckpointMetrics: Sendable {
         .map(\.rawValue)
 
     mutating func record(
-        _ result: CheckpointResult, _ occasion: CheckpointRequest.Occasion, after time: Duration
+        _ result: CheckpointResult, _ request: CheckpointRequest, after time: Duration
     ) {
+        // A round counts once: when it is merged, or on the rank where it fails.
+        switch (request.step, result) {
+        case (.confirm, _), (.read, .stored): return
+        default: break
+        }
+        let occasion = request.occasion
         switch result {
-        case .stored:
+        case .stored, .storedWithRemark:
             counts["stored", default: 0] += 1
             storeTimes.add(time)
         case .unchanged: counts["unchanged", default: 0] += 1
         // The final one takes its place.
         case .notStored(let failure) where failure.cause == .interrupted && occasion == .periodic:
             break
-        case .notStored(let failure): counts[failure.cause.rawValue, default: 0] += 1
+        case .notStored(let failure), .setAside(_, let failure):
+            counts[failure.cause.rawValue, default: 0] += 1
         }
     }
 

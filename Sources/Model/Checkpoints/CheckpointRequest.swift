@@ -12,6 +12,34 @@ package struct CheckpointRequest: Hashable, Sendable {
         case killed
     }
 
+    /// What is asked; a task on several nodes takes each checkpoint in a round of steps.
+    package enum Step: Hashable, Sendable {
+        /// Store the folder as a checkpoint.
+        case whole
+        /// Store the folder as a rank's part; without a round, for the rank's row.
+        case read(round: UInt64?)
+        /// Answer `unchanged` if the folder has not changed since it gave the `previous` part.
+        case confirm(round: UInt64)
+        /// Apply the changes in these parts to the `previous` checkpoint; only on rank 0.
+        case merge(round: UInt64, Parts)
+    }
+
+    /// The parts of one round, which are all on this node.
+    package struct Parts: Hashable, Sendable {
+        /// One for each rank, from 0; `nil` for a rank that was lost.
+        package var trees: [BlobDigest?]
+        /// Whether rank 0's program has started the processes of all ranks.
+        package var hasLauncher: Bool
+
+        /// Describes a round's parts.
+        package init(_ trees: [BlobDigest?], hasLauncher: Bool) {
+            self.trees = trees
+            self.hasLauncher = hasLauncher
+        }
+    }
+
+    /// What is asked.
+    package var step = Step.whole
     /// The folder and the interval.
     package var spec: CheckpointSpec
     /// The task's files.
@@ -35,6 +63,10 @@ package struct CheckpointRequest: Hashable, Sendable {
 package enum CheckpointResult: Hashable, Sendable {
     /// The folder is in the blob store; the tree may be the previous one.
     case stored(FileTree)
+    /// The same, and its user should know something about it.
+    case storedWithRemark(FileTree, CheckpointRemark)
+    /// The folder is in the blob store, but may hold half a save.
+    case setAside(FileTree, CheckpointFailure)
     /// The folder is as in the previous tree.
     case unchanged
     /// Nothing was stored.

@@ -15,53 +15,62 @@ struct CheckpointPacker: Sendable {
     ///
     /// - Parameters:
     ///   - folder: What is stored.
-    ///   - version: What a survey has just found.
+    ///   - version: What a survey has just found; `nil` to pack in any case.
     ///   - previous: The tree that the core knows.
     ///   - mapped: The files that may change while their times stay.
     ///   - isCanceled: Ends the reading.
+    ///   - pack: Packs the folder in another way.
     ///   - isWhole: Is asked when all is read.
     /// - Returns: `nil` if what was read is discarded, because `isWhole` denied it.
     /// - Throws: An error for `CheckpointFailure.init(_:in:)`.
     func store(
-        _ folder: CheckpointFolder, version: BlobDigest, previous: BlobDigest?,
+        _ folder: CheckpointFolder, version: BlobDigest?, previous: BlobDigest?,
         mapped: Set<TreePath> = [], isCanceled: @escaping () -> Bool = { false },
+        pack: ((TreeWriter, PackOptions) throws -> FileTree)? = nil,
         isWhole: () throws -> Bool = { true }
     ) throws -> CheckpointResult? {
-        if mapped.isEmpty, folder.isStored(version, as: previous) { return .unchanged }
+        if mapped.isEmpty, let version, folder.isStored(version, as: previous) { return .unchanged }
         return try limit.run { ticket in
             let writer = blobs.writer(for: .outputs)
             var options = PackOptions()
             options.sizeBytesMax = sizeBytesMax
             options.progress = { ticket.admit($0, isCanceled: isCanceled) }
             (options.isCanceled, options.uncachedPaths) = (isCanceled, mapped)
-            let tree = try folder.pack(into: writer, options: options)
+            let tree = try pack?(writer, options) ?? folder.pack(into: writer, options: options)
             guard try isWhole() else { return nil }
             try writer.commit(tree)
-            folder.remember(tree.digest, as: mapped.isEmpty ? version : nil)
+            if let version { folder.remember(tree.digest, as: mapped.isEmpty ? version : nil) }
             return tree.digest == previous ? .unchanged : .stored(tree)
         }
     }
 
-    /// Stores the folder of a container that has ended, if it is known to be whole; blocks.
+    /// Stores the folder of a container that has ended, and judges it; blocks.
     func storeFinal(
         _ folder: CheckpointFolder, _ request: CheckpointRequest, _ paths: ContainerPaths
-    )
-        -> CheckpointResult
-    {
-        do {
-            let end = try FolderEnd(of: folder, request.occasion, paths)
-            let survey = end.survey
-            let isKnown = folder.isStored(survey.version, as: request.previous)
-            if !isKnown, survey.finding != .notFolder, survey.hasFiles || request.previous != nil,
-                let file = end.doubtfulFile
-            {
-                if let last = request.previous ?? folder.lastTree { folder.planRollback(to: last) }
-                throw CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
-            }
+    ) throws -> CheckpointResult {
+        let end = try FolderEnd(of: folder, request.occasion, paths)
+        guard request.step == .whole else {
+            let moves = FolderJournal.savedMoves(of: folder)
+            let ending = RankPart.End(end, request.occasion, moves: moves)
+            let part = PartPacker(folder: folder, blobs: blobs)
+            return try store(
+                folder, version: nil, previous: nil,
+                pack: { try part.pack(into: $0, options: $1, end: ending) }) ?? .unchanged
+        }
+        let survey = end.survey
+        if folder.isStored(survey.version, as: request.previous) { return .unchanged }
+        guard let file = end.doubtfulFile, survey.finding != .notFolder,
+            survey.hasFiles || request.previous != nil
+        else {
             return try store(folder, version: survey.version, previous: request.previous)
                 ?? .unchanged
-        } catch {
-            return .notStored(CheckpointFailure(error, in: folder.work))
+        }
+        if let last = request.previous ?? folder.lastTree { folder.planRollback(to: last) }
+        let failure = CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
+        switch try? store(folder, version: nil, previous: request.previous) {
+        case .stored(let tree)?: return .setAside(tree, failure)
+        case .unchanged?: return .unchanged
+        default: throw failure
         }
     }
 }

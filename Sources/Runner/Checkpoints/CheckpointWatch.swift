@@ -12,6 +12,7 @@ final class CheckpointWatch: @unchecked Sendable {
 
     private struct Request {
         let previous: BlobDigest?
+        let isPart: Bool
         let due: ContinuousClock.Instant
         let answer: Answer
     }
@@ -38,10 +39,14 @@ final class CheckpointWatch: @unchecked Sendable {
     private let paths: ContainerPaths
     private let packer: CheckpointPacker
     private let activity: FolderActivity
+    /// Only for a rank.
+    private let journal: FolderJournal?
     private let isEnded = Atomic(false)
     private let queue = DispatchQueue(label: "magpie.checkpoint")
     /// Guarded by `queue`, like the rest.
     private var request: Request?
+    /// The part that was last read, and the look before that.
+    private var reading: (part: BlobDigest, look: FolderActivity.Look)?
     private var isClosed = false
     private var quietTime: Duration
     private var nextTick: DispatchWorkItem?
@@ -52,18 +57,29 @@ final class CheckpointWatch: @unchecked Sendable {
     ) {
         (self.folder, self.paths, self.packer) = (folder, paths, packer)
         activity = FolderActivity(of: folder, processes: processes)
+        let isRank = PartPacker(folder: folder, blobs: packer.blobs).isPrepared
+        journal = isRank ? FolderJournal(of: folder) : nil
         quietTime = max(CheckpointPacker.quietTimeMin, min(folder.interval / 30, Self.quietTimeMax))
         queue.async { [self] in tick() }
     }
 
     /// Stores the folder at the next quiet moment, or gives up after an interval; returns at once.
-    func store(previous: BlobDigest?, _ answer: @escaping Answer) {
+    func store(previous: BlobDigest?, isPart: Bool = false, _ answer: @escaping Answer) {
         queue.async { [self] in
             guard !isClosed, request == nil else { return answer(Self.abandoned) }
             // A log that was opened just now needs the whole interval to show that it is one.
             let due = ContinuousClock.now + folder.interval + Self.quietTimeMax
-            request = Request(previous: previous, due: due, answer: answer)
+            request = Request(previous: previous, isPart: isPart, due: due, answer: answer)
             tick()
+        }
+    }
+
+    /// Answers `unchanged` if nothing but logs has changed since that part was read; returns at once.
+    func confirm(_ part: BlobDigest?, _ answer: @escaping Answer) {
+        queue.async { [self] in
+            let isSame = reading.map { $0.part == part && (try? isAsAt($0.look)) == true } ?? false
+            let changed = CheckpointFailure(.busy, detail: "it changed while other ranks were read")
+            answer(isStopping ? Self.abandoned : isSame ? .unchanged : .notStored(changed))
         }
     }
 
@@ -92,6 +108,7 @@ final class CheckpointWatch: @unchecked Sendable {
         end()
         queue.sync {
             isClosed = true
+            journal?.flush()
             request.take()?.answer(Self.abandoned)
         }
     }
@@ -139,14 +156,11 @@ final class CheckpointWatch: @unchecked Sendable {
             guard look.quietTime >= quietTime else {
                 return .wait(changing, atLeast: quietTime - look.quietTime)
             }
-            let result = try packer.store(
-                folder, version: look.survey.version, previous: request.previous,
-                mapped: look.mapped, isCanceled: { [self] in isEnded.load(ordering: .relaxed) }
-            ) {
-                let after = try activity.look()
-                return after.survey.fingerprint == look.survey.fingerprint
-                    && after.open == look.open && !isStopping
+            // Without its folder a part would say that all is removed, before the new one is in place.
+            if request.isPart, look.survey.finding == .missing {
+                return .wait(CheckpointFailure(.empty), atLeast: .seconds(1))
             }
+            let result = try read(request, after: look)
             let overtaken = CheckpointFailure(.busy, detail: "it changed while it was read")
             return result.map(Step.answer) ?? .wait(overtaken, atLeast: .zero)
         } catch {
@@ -157,6 +171,31 @@ final class CheckpointWatch: @unchecked Sendable {
             guard isGap, request.previous != nil else { return .answer(.notStored(failure)) }
             return .wait(failure, atLeast: .seconds(1))
         }
+    }
+
+    /// Returns `nil` if the folder has changed since the look.
+    private func read(_ request: Request, after look: FolderActivity.Look) throws
+        -> CheckpointResult?
+    {
+        let isCanceled = { [self] in isEnded.load(ordering: .relaxed) }
+        guard request.isPart else {
+            return try packer.store(
+                folder, version: look.survey.version, previous: request.previous,
+                mapped: look.mapped, isCanceled: isCanceled, isWhole: { try isAsAt(look) })
+        }
+        journal?.flush()
+        let part = PartPacker(folder: folder, blobs: packer.blobs)
+        let result = try packer.store(
+            folder, version: nil, previous: nil, mapped: look.mapped, isCanceled: isCanceled,
+            pack: { try part.pack(into: $0, options: $1) }, isWhole: { try isAsAt(look) })
+        if case .stored(let tree)? = result { reading = (tree.digest, look) }
+        return result
+    }
+
+    private func isAsAt(_ look: FolderActivity.Look) throws -> Bool {
+        let after = try activity.look()
+        return after.survey.fingerprint == look.survey.fingerprint && after.open == look.open
+            && !isStopping
     }
 
     private static func busy(_ file: TreePath, _ what: String) -> CheckpointFailure {

@@ -1,3 +1,5 @@
+import Dispatch
+import FileTrees
 import Model
 import Synchronization
 
@@ -6,6 +8,9 @@ final class ContainerCheckpoints: Sendable {
     private let packer: CheckpointPacker
     private let processes: ContainerProcesses
     private let watches = Mutex<[ContainerID: CheckpointWatch]>([:])
+    /// The ranks that have not started yet, and whether each is rank 0.
+    private let unstarted = Mutex<[ContainerID: Bool]>([:])
+    private let merges = DispatchQueue(label: "magpie.checkpoint-merges")
 
     init(packer: CheckpointPacker, processes: ContainerProcesses) {
         (self.packer, self.processes) = (packer, processes)
@@ -23,6 +28,13 @@ final class ContainerCheckpoints: Sendable {
     /// A command is about to be performed; a container that has lost its claim is not held up.
     func willPerform(_ command: ContainerCommand, on paths: ContainerPaths) {
         switch command {
+        case .create(let spec, _) where spec.ranks != nil && spec.checkpoint != nil:
+            unstarted.withLock { $0[paths.id] = spec.leadsRanks }
+        case .start:
+            guard let isLeader = unstarted.withLock({ $0.removeValue(forKey: paths.id) }),
+                let folder = CheckpointFolder(in: paths.work)
+            else { return }
+            PartPacker(folder: folder, blobs: packer.blobs).prepare(isLeader: isLeader)
         case .noteEnd(let cause) where cause != .forfeited:
             watch(paths.id)?.willSignal(isStop: true)
         case .signal: watch(paths.id)?.willSignal(isStop: false)
@@ -35,28 +47,67 @@ final class ContainerCheckpoints: Sendable {
 
     /// Blocks until a container's folder is no longer watched or read.
     func forget(_ id: ContainerID) {
+        unstarted.withLock { $0[id] = nil }
         watches.withLock { $0.removeValue(forKey: id) }?.close()
     }
 
     func endAll() { for watch in watches.withLock({ Array($0.values) }) { watch.end() } }
 
-    /// Stores a running container's folder at its next quiet moment; returns at once.
-    func storePeriodic(
-        _ id: ContainerID, _ request: CheckpointRequest, _ answer: @escaping CheckpointWatch.Answer
+    /// Carries out a request; returns at once.
+    ///
+    /// - Parameters:
+    ///   - paths: The container.
+    ///   - request: What is asked.
+    ///   - queue: Where an ended container is read, so that its removal waits.
+    ///   - answer: Is called in every case.
+    func store(
+        _ paths: ContainerPaths, _ request: CheckpointRequest, on queue: DispatchQueue,
+        _ answer: @escaping CheckpointWatch.Answer
     ) {
-        guard let watch = watch(id) else { return answer(CheckpointWatch.abandoned) }
-        watch.store(previous: request.previous, answer)
+        if case .merge = request.step {
+            return merges.async { [self] in answer(storeAtOnce(paths, request)) }
+        }
+        guard request.occasion == .periodic else {
+            return queue.async { [self] in
+                forget(paths.id)
+                answer(storeAtOnce(paths, request))
+            }
+        }
+        guard let watch = watch(paths.id) else {
+            guard request.step != .whole, CheckpointFolder(in: paths.work) == nil else {
+                return answer(CheckpointWatch.abandoned)
+            }
+            return merges.async { [self] in answer(storeAtOnce(paths, request)) }
+        }
+        if case .confirm = request.step { return watch.confirm(request.previous, answer) }
+        watch.store(previous: request.previous, isPart: request.step != .whole, answer)
     }
 
-    /// Stores an ended container's folder; blocks.
-    func storeFinal(_ paths: ContainerPaths, _ request: CheckpointRequest) -> CheckpointResult {
-        forget(paths.id)
+    /// Carries out what waits for no quiet moment; blocks.
+    private func storeAtOnce(_ paths: ContainerPaths, _ request: CheckpointRequest)
+        -> CheckpointResult
+    {
         guard paths.wasStarted else { return .unchanged }
-        guard paths.work.isReady, let folder = CheckpointFolder(in: paths.work) else {
-            return .notStored(
-                CheckpointFailure(.noSpace, detail: "the node has removed the task's files"))
+        if case .confirm = request.step { return .unchanged }
+        do {
+            guard paths.work.isReady else {
+                throw CheckpointFailure(.noSpace, detail: "the node has removed the task's files")
+            }
+            guard let folder = CheckpointFolder(in: paths.work) else {
+                // Release 0.3.0 recorded no folder for a rank other than 0. Its part says so.
+                let writer = packer.blobs.writer(for: .outputs)
+                guard request.step != .whole else { throw CheckpointFailure(.failed) }
+                let tree = try RankPart(FileListing(), RankPart.Notes()).write(into: writer)
+                try writer.commit(tree)
+                return .stored(tree)
+            }
+            guard case .merge(_, let parts) = request.step else {
+                return try packer.storeFinal(folder, request, paths)
+            }
+            return PartMerger(folder: folder, blobs: packer.blobs).merge(parts, request)
+        } catch {
+            return .notStored(CheckpointFailure(error, in: paths.work))
         }
-        return packer.storeFinal(folder, request, paths)
     }
 
     private func watch(_ id: ContainerID) -> CheckpointWatch? { watches.withLock { $0[id] } }

@@ -20,6 +20,7 @@ struct TaskDelta: Hashable, Sendable {
     var boxedFolded: Box<TaskRecord.Folded>?
     var boxedPause: Box<PauseRegister>?
     var boxedCheckpoints: Box<CheckpointRegister>?
+    var boxedExtras: Box<CheckpointExtras>?
     var boxedRoster: Box<Roster>?
     var unknown = UnknownFields()
     var dots: DotList = []
@@ -43,6 +44,7 @@ struct TaskDelta: Hashable, Sendable {
         folded = record.content.folded
         boxedPause = record.content.pause
         boxedCheckpoints = record.content.checkpoints
+        boxedExtras = record.content.checkpointExtras
         boxedRoster = record.content.roster
         dots = record.dots
     }
@@ -83,6 +85,10 @@ struct TaskDelta: Hashable, Sendable {
         if var theirs = later.boxedCheckpoints?.content {
             if let own = boxedCheckpoints { theirs.join(own.content) }
             boxedCheckpoints = Box(theirs)
+        }
+        if var theirs = later.boxedExtras?.content {
+            if let own = boxedExtras { theirs.join(own.content) }
+            boxedExtras = Box(theirs)
         }
         if let theirs = later.boxedRoster, theirs.content.supersedes(boxedRoster?.content) {
             boxedRoster = theirs
@@ -165,6 +171,7 @@ extension TaskDelta: WireCodable {
         static let pause: UInt64 = 10
         static let checkpoints: UInt64 = 11
         static let roster: UInt64 = 12
+        static let checkpointExtras: UInt64 = 13
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -219,6 +226,9 @@ extension TaskDelta: WireCodable {
             fields.field(Tag.checkpoints) { boxedCheckpoints.content.encode(into: &$0) }
         }
         if let boxedRoster { fields.field(Tag.roster) { boxedRoster.content.encode(into: &$0) } }
+        if let boxedExtras {
+            fields.field(Tag.checkpointExtras) { boxedExtras.content.encode(into: &$0) }
+        }
     }
 
     /// Sorted and by origin, each named once; their order of arrival is a node's own affair.
@@ -277,6 +287,7 @@ extension TaskDelta: WireCodable {
             case Tag.pause: boxedPause = Box(try PauseRegister(from: &content))
             case Tag.checkpoints: boxedCheckpoints = Box(try CheckpointRegister(from: &content))
             case Tag.roster: boxedRoster = Box(try Roster(from: &content))
+            case Tag.checkpointExtras: boxedExtras = Box(try CheckpointExtras(from: &content))
             default:
                 _ = content.rest()
                 return false

@@ -160,6 +160,7 @@ extension TaskRecord.Content {
         if join(folded: delta, &taken) { isRestNew = true }
         if let theirs = delta.boxedPause, join(pause: theirs.content) { isRestNew = true }
         if let theirs = delta.boxedCheckpoints, join(theirs.content) { isRestNew = true }
+        if let theirs = delta.boxedExtras, join(theirs.content) { isRestNew = true }
         if let theirs = delta.boxedRoster, theirs.content.supersedes(roster?.content) {
             (roster, isRestNew) = (theirs, true)
         }
@@ -204,6 +205,13 @@ extension TaskRecord.Content {
         var joined = checkpoints?.content ?? CheckpointRegister()
         guard joined.join(theirs) else { return false }
         checkpoints = Box(joined)
+        return true
+    }
+
+    private mutating func join(_ theirs: CheckpointExtras) -> Bool {
+        var joined = checkpointExtras?.content ?? CheckpointExtras()
+        guard joined.join(theirs) else { return false }
+        checkpointExtras = Box(joined)
         return true
     }
 
@@ -255,6 +263,7 @@ extension TaskRecord.Content {
         rest.folded = folded
         rest.boxedPause = pause
         rest.boxedCheckpoints = checkpoints
+        rest.boxedExtras = checkpointExtras
         rest.boxedRoster = roster
         return Fingerprint.of(rest.contentBytes)
     }

@@ -39,6 +39,7 @@ package struct TaskRecord: Sendable {
         var folded = Folded()
         var pause: Box<PauseRegister>?
         var checkpoints: Box<CheckpointRegister>?
+        var checkpointExtras: Box<CheckpointExtras>?
         var roster: Box<Roster>?
     }
 
@@ -105,6 +106,12 @@ package struct TaskRecord: Sendable {
         var checkpoints: Box<CheckpointRegister>? {
             get { rarities?.content.checkpoints }
             set { change { $0.checkpoints = newValue } }
+        }
+
+        /// A task's folders that are set aside, and its remark; `nil` until it has either.
+        var checkpointExtras: Box<CheckpointExtras>? {
+            get { rarities?.content.checkpointExtras }
+            set { change { $0.checkpointExtras = newValue } }
         }
 
         /// What rank 0 has last told the other ranks.

@@ -1,0 +1,96 @@
+import Cluster
+import Model
+
+/// The runner's part in the checkpoints of ranks, and the promise that each is one round's folder.
+///
+/// Every rank saves at its own pace, so a round that skips a step soon merges folders of different times.
+extension World {
+    /// Carries out one step of a round.
+    func storeStep(
+        _ request: CheckpointRequest, of id: ContainerID, _ folder: VirtualFolder,
+        on machine: Machine
+    ) -> CheckpointResult {
+        if case .merge(_, let parts) = request.step {
+            return merge(parts.trees, request, of: id, on: machine)
+        }
+        guard request.occasion != .periodic || folder.end == nil && folder.stopped == nil,
+            let content = folder.content(at: now)
+        else { return .notStored(CheckpointFailure(.interrupted)) }
+        let save =
+            switch content {
+            case .restored: 0
+            case .saved(let number), .torn(let number): number
+            }
+        let isWhole = request.occasion != .killed || folder.wasQuiet
+        let part = files.library.tree(
+            of: .part(id, save: save, isWhole: isWhole), sizeBytes: checkpointSizeBytes)
+        if case .confirm = request.step {
+            guard part.digest != request.previous else { return .unchanged }
+            count(.roundRepeated)
+            return .notStored(CheckpointFailure(.busy))
+        }
+        checkpointLedger.parts[part.digest] = (id, content)
+        store(part, on: machine)
+        return .stored(part)
+    }
+
+    /// As the runner does, it knows only what the parts say, and not when the ranks held them.
+    private func merge(
+        _ parts: [BlobDigest?], _ request: CheckpointRequest, of id: ContainerID,
+        on machine: Machine
+    ) -> CheckpointResult {
+        let isFinal = request.occasion != .periodic
+        guard parts.allSatisfy({ $0.map(machine.blobs.has) ?? true }) else {
+            if isFinal { checkpointLedger.attempts[id]?.wasFinalRefused = true }
+            return .notStored(CheckpointFailure(.failed))
+        }
+        let isDoubtful = parts.contains {
+            guard case .part(_, _, true)? = $0.flatMap(files.library.source) else { return true }
+            return false
+        }
+        let number = checkpointLedger.rounds[parts] ?? checkpointLedger.rounds.count + 1
+        checkpointLedger.rounds[parts] = number
+        let isOneRound = !isDoubtful && wereHeldTogether(parts, in: id)
+        let tree = files.library.tree(
+            of: .checkpoint(id, save: number, isWhole: isOneRound), sizeBytes: checkpointSizeBytes)
+        if isDoubtful {
+            guard isFinal else { return .notStored(CheckpointFailure(.interrupted)) }
+            return setAside(tree, of: id, on: machine)
+        }
+        if !isOneRound {
+            checker.fail(
+                "\(machine.name) merged folders for \(id) that its ranks did not all hold at one time",
+                at: now)
+        }
+        if parts.count > 1 { count(isFinal ? .finalRoundMerged : .roundMerged) }
+        if isFinal { checkpointLedger.attempts[id]?.finalRound = tree }
+        return tree.digest == request.previous ? .unchanged : keep(tree, on: machine)
+    }
+
+    /// The containers of an attempt's ranks, from 0.
+    private func containers(of attempt: ContainerID) -> [ContainerID] {
+        (ranks.attempts[attempt]?.roster.entries ?? []).enumerated().map {
+            ContainerID(task: RankNames(task: attempt.task).id(of: $0), token: $1.token)
+        }
+    }
+
+    private func wereHeldTogether(_ trees: [BlobDigest?], in attempt: ContainerID) -> Bool {
+        let parts = trees.compactMap { $0.flatMap { checkpointLedger.parts[$0] } }
+        let folders = parts.compactMap { checkpointLedger.attempts[$0.id]?.folder }
+        guard parts.map(\.id) == containers(of: attempt), folders.count == parts.count,
+            let time = zip(folders, parts).map({ $0.firstTime(of: $1.content) }).max()
+        else { return false }
+        return zip(folders, parts).allSatisfy { $0.content(at: time) == $1.content }
+    }
+
+    /// Without faults, ranks that have all ended by themselves lose nothing.
+    func checkFinalRound(
+        of id: ContainerID, _ attempt: CheckpointLedger.Attempt, on machine: Machine
+    ) {
+        let exits = containers(of: id).map { checkpointLedger.attempts[$0]?.folder.end?.exit?.code }
+        guard faults.kinds.isEmpty, attempt.finalRound == nil,
+            exits.allSatisfy({ $0 ?? 128 < 128 })
+        else { return }
+        checker.fail("\(machine.name) reported the end of \(id) without its last save", at: now)
+    }
+}

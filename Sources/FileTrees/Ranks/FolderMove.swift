@@ -1,0 +1,58 @@
+package import Model
+
+/// A rank has renamed or removed a folder.
+package struct FolderMove: Hashable, Sendable {
+    /// Rises with each move of the rank, from 1.
+    package var number: UInt64
+    /// The folder.
+    package var source: TreePath
+    /// Its new path; `nil` when it was removed.
+    package var destination: TreePath?
+    /// When the node noticed it, since 1970.
+    package var nanoseconds: Int64
+
+    /// How many of its latest moves a rank remembers.
+    package static let countMax = 4_096
+
+    /// Describes a move.
+    package init(number: UInt64, source: TreePath, destination: TreePath?, nanoseconds: Int64) {
+        self.number = number
+        self.source = source
+        self.destination = destination
+        self.nanoseconds = nanoseconds
+    }
+
+    /// Where a path is afterwards; `nil` when it is gone.
+    package func place(of path: TreePath) -> TreePath? {
+        guard source.contains(path) else { return path }
+        return destination.flatMap {
+            TreePath(valid: $0.bytes + path.bytes.dropFirst(source.bytes.count))
+        }
+    }
+
+    /// Moves or removes the entries at and below the folder.
+    func apply<Value>(to entries: inout [TreePath: Value]) {
+        let moved = entries.filter { source.contains($0.key) }
+        for path in moved.keys { entries[path] = nil }
+        for (path, value) in moved {
+            if let place = place(of: path) { entries[place] = value }
+        }
+    }
+}
+
+extension FolderMove {
+    func encode(into writer: inout ByteWriter) {
+        writer.varint(number)
+        writer.blob(source.bytes)
+        writer.bool(destination != nil)
+        if let destination { writer.blob(destination.bytes) }
+        writer.signed(nanoseconds)
+    }
+
+    init(from reader: inout ByteReader) throws(CodecError) {
+        number = try reader.varint()
+        source = try TreePath(from: &reader)
+        destination = try reader.bool() ? try TreePath(from: &reader) : nil
+        nanoseconds = try reader.signed()
+    }
+}

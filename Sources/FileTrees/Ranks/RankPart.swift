@@ -1,0 +1,114 @@
+package import Model
+
+/// One reading of a rank's checkpoint folder, with what it takes to merge it with the others.
+///
+/// It is stored as a tree, with the notes as one more file.
+package struct RankPart {
+    /// What the files alone do not tell.
+    package struct Notes: Hashable, Sendable {
+        /// What the folder held at the start; `nil` when an older release started the container.
+        package var initial: [TreePath: EntryVersion]?
+        /// Those entries that are unchanged, and were left out because rank 0 has them too.
+        package var omitted: Set<TreePath> = []
+        /// The rank's latest moves, oldest first.
+        package var moves: [FolderMove] = []
+        /// The folders beside the checkpoint in which the rank has written.
+        package var outside: Set<TreePath> = []
+        /// How the program has left the folder; `nil` while it runs.
+        package var end: End?
+
+        /// Notes nothing.
+        package init() {}
+    }
+
+    /// What an ended program was doing to its folder.
+    package struct End: Hashable, Sendable {
+        /// How far the exit vouches for the folder; the raw values are stored.
+        package enum Trust: UInt8, Hashable, Sendable {
+            /// It was killed.
+            case none = 0
+            /// It chose to fail.
+            case failure = 1
+            /// It succeeded.
+            case success = 2
+        }
+
+        /// How far the exit vouches for the folder.
+        package var trust: Trust
+        /// When its work was cut short, or else ended.
+        package var cut: WallTime
+        /// When the folder last changed, logs aside.
+        package var changed: WallTime
+        /// What it may have left half-written.
+        package var doubtfulFile: TreePath?
+
+        /// Describes an end.
+        package init(_ trust: Trust, cut: WallTime, changed: WallTime, doubtfulFile: TreePath?) {
+            (self.trust, self.cut, self.changed) = (trust, cut, changed)
+            self.doubtfulFile = doubtfulFile
+        }
+    }
+
+    /// The files.
+    package var listing: FileListing
+    /// The rest.
+    package var notes: Notes
+
+    private static let notesPath = TreePath(unchecked: Array(".magpie-rank-notes".utf8))
+    /// The notes of a folder with the most entries, if their paths are of ordinary length.
+    private static let notesSizeBytesMax: UInt64 = 512 << 20
+
+    /// Puts a part together.
+    package init(_ listing: FileListing, _ notes: Notes) {
+        (self.listing, self.notes) = (listing, notes)
+    }
+
+    /// Reads a stored part.
+    package init(_ tree: BlobDigest, from source: some BlobSource) throws {
+        listing = try FileListing(tree, from: source)
+        var reader = ItemReader(source)
+        guard let item = listing.items.removeValue(forKey: Self.notesPath),
+            item.entry.sizeBytes <= Self.notesSizeBytesMax,
+            let notes = try? Notes(decoding: try reader.content(of: item))
+        else { throw FileTreeError.damaged("it is not a rank's part of a checkpoint") }
+        self.notes = notes
+    }
+
+    /// Stores the part; the sink must have the files' data already.
+    package func write(into sink: some BlobSink) throws -> FileTree {
+        var listing = listing
+        try listing.add(notes.encoded, at: Self.notesPath, into: sink)
+        return try listing.write(into: sink)
+    }
+}
+
+extension RankPart.Notes: WireCodable {
+    /// Writes all properties.
+    package func encode(into writer: inout ByteWriter) {
+        writer.bool(initial != nil)
+        initial?.encode(into: &writer)
+        for paths in [omitted, outside] { writer.list(paths.sorted()) { $0.blob($1.bytes) } }
+        writer.list(moves) { $1.encode(into: &$0) }
+        writer.bool(end != nil)
+        guard let end else { return }
+        writer.byte(end.trust.rawValue)
+        end.cut.encode(into: &writer)
+        end.changed.encode(into: &writer)
+        writer.bool(end.doubtfulFile != nil)
+        if let file = end.doubtfulFile { writer.blob(file.bytes) }
+    }
+
+    /// Reads all properties, within their bounds; what a later release appends is skipped.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        defer { _ = reader.rest() }
+        initial = try reader.bool() ? try .init(versionsFrom: &reader) : nil
+        omitted = Set(try reader.list(max: Int(TreeLimits.entryCountMax), TreePath.init(from:)))
+        outside = Set(try reader.list(max: Int(TreeLimits.entryCountMax), TreePath.init(from:)))
+        moves = try reader.list(max: FolderMove.countMax, FolderMove.init(from:))
+        guard try reader.bool() else { return }
+        guard let trust = RankPart.End.Trust(rawValue: try reader.byte()) else { throw .malformed }
+        end = RankPart.End(
+            trust, cut: try WallTime(from: &reader), changed: try WallTime(from: &reader),
+            doubtfulFile: try reader.bool() ? try TreePath(from: &reader) : nil)
+    }
+}

@@ -1,0 +1,164 @@
+package import Model
+
+/// Merges the checkpoint folders of ranks into what a shared disk would hold.
+///
+/// Each round applies every rank's changes since the last round: first the moves of folders, then removed
+/// files, then written ones. No data is read but that of small files.
+package struct SharedFolder {
+    /// What each rank's folder held at the last round.
+    package struct Memory: Hashable, Sendable {
+        struct Rank: Hashable, Sendable {
+            var lastMove: UInt64 = 0
+            var versions: [TreePath: EntryVersion]
+        }
+
+        var ranks: [Int: Rank] = [:]
+    }
+
+    /// Why the merged folder may not be what a shared disk would hold.
+    package enum Obstacle: Hashable, Sendable {
+        /// A rank has written a file again after another rank renamed its folder.
+        case overtaken(TreePath, writer: Int, renamer: Int)
+        /// A rank has written into a folder outside the checkpoint, which another one then moved into it.
+        case movedIn(TreePath, writer: Int)
+    }
+
+    private struct Change {
+        let rank: Int
+        let item: FileListing.Item
+        let content: BlobDigest?
+        /// Whether the rank had the path before.
+        let isKnown: Bool
+    }
+
+    /// The merged folder, once `finish` has made it.
+    package private(set) var listing: FileListing
+    /// What the next round starts from.
+    package private(set) var memory: Memory
+    /// Whether anything but the times of folders has changed.
+    package private(set) var hasChanges = false
+    /// The ranks that have changed anything since their start.
+    package private(set) var writers: Set<Int> = []
+    /// A path to which ranks have written different content.
+    package private(set) var conflict: TreePath?
+    /// Why the folder must not count as a checkpoint.
+    package private(set) var obstacle: Obstacle?
+
+    /// Whether there is no last round, so that rank 0 supplies what all began with.
+    private let isFirst: Bool
+    private var moves = RoundMoves()
+    private var written: [Change] = []
+    /// Unchanged entries that the merged folder gets if it lacks them.
+    private var inherited: [FileListing.Item] = []
+    private var carried: [FileListing.Item] = []
+    private var removed: [TreePath] = []
+    private var outside: [(rank: Int, folders: Set<TreePath>)] = []
+
+    /// Begins a round, after the one that gave this folder.
+    package init(after last: (listing: FileListing, memory: Memory)?) {
+        (listing, memory) = last ?? (FileListing(), Memory())
+        isFirst = last == nil
+    }
+
+    /// Takes a rank's part; ranks come in rising order.
+    package mutating func add(_ part: RankPart, of rank: Int, from source: some BlobSource) throws {
+        let (notes, initial) = (part.notes, part.notes.initial ?? [:])
+        let before = memory.ranks[rank] ?? Memory.Rank(versions: initial)
+        let own = notes.moves.filter { $0.number > before.lastMove }
+        var known = before.versions
+        for move in own { move.apply(to: &known) }
+        var now = initial.filter { notes.omitted.contains($0.key) }
+        var reader = ItemReader(source)
+        for (path, item) in part.listing.items.sorted(by: { $0.key < $1.key }) {
+            var version = EntryVersion(item.entry)
+            if version != known[path], item.entry.kind != .folder {
+                version.content = try reader.identity(of: item)
+            }
+            now[path] = version
+            if version != known[path] {
+                let isKnown = known[path] != nil
+                written.append(
+                    Change(rank: rank, item: item, content: version.content, isKnown: isKnown))
+                hasChanges = hasChanges || !isKnown || item.entry.kind != .folder
+            } else if isFirst, rank == 0 {
+                inherited.append(item)
+            } else if version != before.versions[path] {
+                carried.append(item)
+            }
+        }
+        removed += known.keys.filter { now[$0] == nil }
+        moves.add(own, of: rank, leaving: part.listing)
+        outside.append((rank, notes.outside))
+        memory.ranks[rank] = Memory.Rank(
+            lastMove: own.last?.number ?? before.lastMove, versions: now)
+        if !notes.moves.isEmpty || now.values.contains(where: { $0.content != nil })
+            || initial.keys.contains(where: { now[$0] == nil })
+        {
+            writers.insert(rank)
+        }
+    }
+
+    /// Applies the changes of all ranks, and keeps what belongs to the checkpoint.
+    package mutating func finish(keeping belongs: (TreePath) -> Bool) {
+        hasChanges = hasChanges || !moves.isEmpty || !removed.isEmpty
+        moves.apply(to: &listing)
+        for item in inherited {
+            guard case .lies(let path) = moves.fate(of: item.entry.path, of: 0, written: nil)
+            else { continue }
+            listing.items[path] = item
+        }
+        for item in carried where listing.items[item.entry.path] == nil {
+            listing.items[item.entry.path] = item
+        }
+        for path in removed { listing.items[path] = nil }
+        var winners: [TreePath: Change] = [:]
+        for change in written {
+            guard let path = place(of: change) else { continue }
+            if let winner = winners[path] {
+                if winner.content != change.content { conflict = conflict ?? path }
+            } else if change.content != nil || !change.isKnown || listing.items[path] != nil {
+                (winners[path], listing.items[path]) = (change, change.item)
+            }
+        }
+        for (rank, folders) in outside {
+            guard let move = moves.rename(among: folders, notBy: rank) else { continue }
+            obstacle = .movedIn(move.source, writer: rank)
+        }
+        listing.items = listing.items.filter { belongs($0.key) }
+    }
+
+    private mutating func place(of change: Change) -> TreePath? {
+        let entry = change.item.entry
+        switch moves.fate(of: entry.path, of: change.rank, written: entry.modifiedNanoseconds) {
+        case .lies(let path): return path
+        case .removed: return nil
+        case .overtook(let renamer):
+            if entry.kind != .folder {
+                obstacle = obstacle ?? .overtaken(entry.path, writer: change.rank, renamer: renamer)
+            }
+            return entry.path
+        }
+    }
+}
+
+extension SharedFolder.Memory: WireCodable {
+    /// Writes the ranks in order.
+    package func encode(into writer: inout ByteWriter) {
+        writer.list(ranks.sorted { $0.key < $1.key }) {
+            $0.varint(UInt64($1.key))
+            $0.varint($1.value.lastMove)
+            $1.value.versions.encode(into: &$0)
+        }
+    }
+
+    /// Reads them, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        let countMax = RankSpec.counts.upperBound
+        let pairs = try reader.list(max: countMax) { (reader) throws(CodecError) in
+            let number = Int(try reader.varint(max: UInt64(countMax)))
+            let lastMove = try reader.varint()
+            return (number, Rank(lastMove: lastMove, versions: try .init(versionsFrom: &reader)))
+        }
+        ranks = Dictionary(pairs) { first, _ in first }
+    }
+}

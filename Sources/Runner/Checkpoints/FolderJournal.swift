@@ -1,0 +1,150 @@
+import CShims
+import Dispatch
+import FileTrees
+import Glibc
+import Model
+
+/// Notes which folders a rank renames or removes in its checkpoint.
+///
+/// Two readings can't tell that: `tmp` is usually made, filled and renamed between them. What happens
+/// while no daemon runs, or in folders beyond `watchesMax`, is missed; such a move takes only the rank's
+/// own files along.
+final class FolderJournal: @unchecked Sendable {
+    /// How many folders are watched, those nearest to the top first.
+    static let watchesMax = 4_096
+
+    private static let events = UInt32(IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO)
+    /// How long a move waits to be written to disk, for a later daemon.
+    private static let saveDelay = DispatchTimeInterval.milliseconds(200)
+
+    private let folder: CheckpointFolder
+    private let inotify: Int32
+    private let source: any DispatchSourceRead
+    private let queue = DispatchQueue(label: "magpie.checkpoint-journal")
+    /// Guarded by `queue`, like the rest.
+    private var watches: [Int32: TreePath] = [:]
+    private var moves: [FolderMove]
+    /// The folder that has just left its place, which the next event may put somewhere.
+    private var leaving: (cookie: UInt32, move: FolderMove)?
+    private var isSaved = true
+
+    /// Goes on with the moves that are on disk; `nil` if the kernel has no inotify instance left.
+    init?(of folder: CheckpointFolder) {
+        let inotify = inotify_init1(Int32(IN_CLOEXEC | IN_NONBLOCK))
+        guard inotify >= 0 else { return nil }
+        (self.folder, self.inotify, moves) = (folder, inotify, Self.savedMoves(of: folder))
+        source = DispatchSource.makeReadSource(fileDescriptor: inotify, queue: queue)
+        watch(.root)
+        source.setEventHandler { [weak self] in self?.readEvents() }
+        source.setCancelHandler { Glibc.close(inotify) }
+        source.activate()
+    }
+
+    deinit { source.cancel() }
+
+    /// The moves that a journal has written to disk.
+    static func savedMoves(of folder: CheckpointFolder) -> [FolderMove] {
+        Files.read(file(of: folder)).flatMap { try? RankPart.Notes(decoding: $0) }?.moves ?? []
+    }
+
+    /// Writes all moves so far to disk; blocks.
+    func flush() {
+        queue.sync {
+            readEvents()
+            finishLeaving()
+            save()
+        }
+    }
+
+    private static func file(of folder: CheckpointFolder) -> String { "\(folder.records)/moves" }
+
+    private func save() {
+        guard !isSaved else { return }
+        var notes = RankPart.Notes()
+        notes.moves = moves
+        isSaved = (try? Files.replace(Self.file(of: folder), with: notes.encoded)) != nil
+    }
+
+    /// Whether a folder is in the checkpoint, or on the way to it.
+    private func matters(_ path: TreePath) -> Bool {
+        folder.contains(path) || folder.paths.contains(where: path.contains)
+    }
+
+    /// Watches a folder and those below it; the task's links lead nowhere outside `/work`.
+    private func watch(_ top: TreePath) {
+        let root = open(folder.work.root, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard root >= 0 else { return }
+        defer { Glibc.close(root) }
+        var pending = [top][...]
+        while watches.count < Self.watchesMax, let path = pending.popFirst() {
+            guard matters(path) else { continue }
+            let opened = magpie_open_inside(root, "\(path)", O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0)
+            guard opened >= 0 else { continue }
+            defer { Glibc.close(opened) }
+            let name = "/proc/self/fd/\(opened)"
+            let number = inotify_add_watch(inotify, name, Self.events)
+            guard number >= 0 else { continue }
+            watches[number] = path
+            _ = Files.forEachEntry(in: name) { name, kind in
+                guard kind == DT_DIR || kind == DT_UNKNOWN else { return }
+                if let inner = Self.path(Array(name.utf8), in: path) { pending.append(inner) }
+            }
+        }
+    }
+
+    private static func path(_ name: [UInt8], in parent: TreePath) -> TreePath? {
+        TreePath(valid: parent.isRoot ? name : parent.bytes + "/".utf8 + name)
+    }
+
+    /// Reads a bounded number of events, so that a busy program can't hold up a reading.
+    private func readEvents() {
+        let headSizeBytes = MemoryLayout<inotify_event>.size
+        withUnsafeTemporaryAllocation(byteCount: 1 << 20, alignment: 8) { buffer in
+            let count = read(inotify, buffer.baseAddress, buffer.count)
+            var offset = 0
+            while offset + headSizeBytes <= count {
+                let event = buffer.loadUnaligned(fromByteOffset: offset, as: inotify_event.self)
+                let name = buffer[(offset + headSizeBytes)...].prefix(Int(event.len))
+                offset += headSizeBytes + Int(event.len)
+                if event.mask & UInt32(IN_IGNORED) != 0 { watches[event.wd] = nil }
+                guard event.mask & UInt32(IN_ISDIR) != 0, let parent = watches[event.wd],
+                    let path = Self.path(Array(name.prefix { $0 != 0 }), in: parent)
+                else { continue }
+                handle(event, at: path)
+            }
+        }
+    }
+
+    private func handle(_ event: inotify_event, at path: TreePath) {
+        let isArrival = event.mask & UInt32(IN_MOVED_TO) != 0
+        if isArrival, leaving?.cookie == event.cookie { leaving?.move.destination = path }
+        finishLeaving()
+        guard !isArrival, event.mask & UInt32(IN_CREATE) == 0 else { return watch(path) }
+        let move = FolderMove(
+            number: 0, source: path, destination: nil, nanoseconds: FolderSurvey.nowNanoseconds)
+        leaving = (event.cookie, move)
+        if event.mask & UInt32(IN_DELETE) != 0 { finishLeaving() }
+    }
+
+    /// Records the pending move; a folder that has arrived nowhere in sight counts as removed.
+    private func finishLeaving() {
+        guard var move = leaving.take()?.move else { return }
+        for (number, path) in watches where move.source.contains(path) {
+            watches[number] = move.place(of: path)
+            if watches[number] == nil { inotify_rm_watch(inotify, number) }
+        }
+        guard matters(move.source) || move.destination.map(matters) == true else { return }
+        move.number = (moves.last?.number ?? 0) + 1
+        // Removing a folder begins with those inside it.
+        while move.destination == nil, let last = moves.last, last.destination == nil,
+            last.source != move.source, move.source.contains(last.source)
+        {
+            moves.removeLast()
+        }
+        moves = moves.suffix(FolderMove.countMax - 1) + [move]
+        if isSaved {
+            queue.asyncAfter(deadline: .now() + Self.saveDelay) { [weak self] in self?.save() }
+        }
+        isSaved = false
+    }
+}

@@ -1,0 +1,103 @@
+import FileTrees
+import Glibc
+import Model
+
+/// Reads one rank's checkpoint folder as its part of a round.
+struct PartPacker: Sendable {
+    let folder: CheckpointFolder
+    let blobs: BlobStore
+
+    /// How many folders beside the checkpoint are looked at.
+    private static let outsideCountMax = 1_024
+
+    /// The `RankPart.Notes` of the start.
+    private var startFile: String { "\(folder.records)/part-start" }
+    /// Exists for rank 0, whose part also has the files that all ranks began with.
+    private var leaderMark: String { "\(folder.records)/part-leader" }
+
+    /// Whether the folder is a rank's, and this release has started its container.
+    var isPrepared: Bool { Files.exists(startFile) }
+
+    /// Notes what the folder holds before the program starts; reads no file.
+    func prepare(isLeader: Bool) {
+        var initial: [TreePath: EntryVersion] = [:]
+        var options = PackOptions()
+        options.filter = { path, status in
+            if folder.contains(path) { initial[path] = EntryVersion(status) }
+            return .descend
+        }
+        // A folder that is empty, or can't be read, begins with nothing.
+        _ = try? folder.pack(into: blobs.writer(for: .outputs), options: options)
+        var notes = RankPart.Notes()
+        notes.initial = initial
+        if isLeader { try? Files.write([], to: leaderMark) }
+        try? Files.replace(startFile, with: notes.encoded)
+    }
+
+    /// Packs the folder with its notes; the journal must have been flushed.
+    func pack(into writer: TreeWriter, options: PackOptions, end: RankPart.End? = nil) throws
+        -> FileTree
+    {
+        var notes =
+            Files.read(startFile).flatMap { try? RankPart.Notes(decoding: $0) } ?? RankPart.Notes()
+        (notes.moves, notes.end) = (FolderJournal.savedMoves(of: folder), end)
+        notes.outside = outside
+        var options = options
+        var omitted: Set<TreePath> = []
+        if let initial = notes.initial, !Files.exists(leaderMark) {
+            options.filter = { [mapped = options.uncachedPaths] path, status in
+                guard status.kind != .folder, !mapped.contains(path),
+                    let version = initial[path], version == EntryVersion(status)
+                else { return .include }
+                omitted.insert(path)
+                return .skip
+            }
+        }
+        var listing = FileListing()
+        do {
+            let tree = try folder.pack(into: writer, options: options)
+            listing = try FileListing(tree.digest, from: TreeBlobSource(blobs: blobs.trees))
+        } catch let failure as CheckpointFailure where failure.cause == .empty {
+            // Other ranks may have files.
+        }
+        notes.omitted = omitted
+        return try RankPart(listing, notes).write(into: writer)
+    }
+
+    /// The folders beside the checkpoint's that have entries, and have changed since the start.
+    private var outside: Set<TreePath> {
+        guard let start = Files.written(startFile) else { return [] }
+        var found: Set<TreePath> = []
+        for path in folder.paths where !path.isRoot {
+            var parent = ""
+            for next in Files.components("\(path)") {
+                let place = "\(folder.work.root)/\(parent)"
+                for name in Files.names(in: place).sorted().prefix(Self.outsideCountMax) {
+                    guard let other = try? TreePath(parent + name), !folder.contains(other),
+                        !other.contains(path), Self.isFolder(place + name),
+                        Files.written(place + name).map({ $0 >= start }) == true,
+                        !Files.names(in: place + name).isEmpty
+                    else { continue }
+                    found.insert(other)
+                }
+                guard Self.isFolder(place + next) else { break }
+                parent += "\(next)/"
+            }
+        }
+        return found
+    }
+
+    private static func isFolder(_ path: String) -> Bool {
+        Files.status(path).map { $0.st_mode & S_IFMT } == S_IFDIR
+    }
+}
+
+extension RankPart.End {
+    init(_ end: FolderEnd, _ occasion: CheckpointRequest.Occasion, moves: [FolderMove]) {
+        let changed = max(end.survey.latestChange?.nanoseconds ?? 0, moves.last?.nanoseconds ?? 0)
+        self.init(
+            !end.isTrusted ? .none : occasion == .failed ? .failure : .success,
+            cut: end.cut ?? WallTime(milliseconds: 0),
+            changed: WallTime(milliseconds: changed / 1_000_000), doubtfulFile: end.doubtfulFile)
+    }
+}

@@ -1,0 +1,57 @@
+import FileTrees
+import Model
+
+/// Judges whether the ranks that have ended have left one whole save between them.
+///
+/// Each folder may be whole by itself: one rank is killed just before a save, and another writes its
+/// shard all the same.
+struct RoundEnds {
+    private struct Rank {
+        let number: Int
+        let end: RankPart.End
+        let hasWritten: Bool
+    }
+
+    /// Whether rank 0's exit speaks for the processes of all ranks.
+    private let hasLauncher: Bool
+    private var ranks: [Rank] = []
+    private var lost: Int?
+
+    init(hasLauncher: Bool) {
+        self.hasLauncher = hasLauncher
+    }
+
+    /// Takes the next rank; one that still runs has no end.
+    mutating func add(_ end: RankPart.End?, of number: Int, hasWritten: Bool) {
+        if let end { ranks.append(Rank(number: number, end: end, hasWritten: hasWritten)) }
+    }
+
+    /// A rank has left no folder.
+    mutating func add(lost number: Int) { lost = lost ?? number }
+
+    /// Why the folders may hold half a save; `nil` when they are whole.
+    var doubt: CheckpointFailure? {
+        if let lost { return Self.interrupted("rank \(lost) has left no folder") }
+        if hasLauncher, ranks.first?.number == 0, ranks.first?.end.trust == .success { return nil }
+        for rank in ranks where rank.hasWritten {
+            guard let file = rank.end.doubtfulFile else { continue }
+            return Self.interrupted("\(FileTreeError.quoted("\(file)")) on rank \(rank.number)")
+        }
+        let killed = ranks.filter { $0.end.trust == .none }
+        guard let first = killed.min(by: { $0.end.cut < $1.end.cut }) else { return nil }
+        // Where one rank saves for all, the others may die meanwhile.
+        let areBystanders = !killed.contains(where: \.hasWritten)
+        let late = ranks.first { rank in
+            let isOwnEnd = rank.end.trust == .success || rank.end.cut <= first.end.cut
+            return rank.hasWritten && !(areBystanders && isOwnEnd)
+                && first.end.cut - rank.end.changed < CheckpointPacker.quietTimeMin
+        }
+        return late.map {
+            Self.interrupted("rank \($0.number) was saving when rank \(first.number) was stopped")
+        }
+    }
+
+    private static func interrupted(_ detail: String) -> CheckpointFailure {
+        CheckpointFailure(.interrupted, detail: detail)
+    }
+}

@@ -1,0 +1,89 @@
+import FileTrees
+import Model
+import Testing
+
+@testable import Runner
+
+/// Ranks that have ended leave one whole save between them, or their folders are in doubt.
+@Suite struct RoundEndsTests {
+    struct Rank: Sendable {
+        var trust: RankPart.End.Trust
+        /// When it was cut short, and when it last wrote; in milliseconds.
+        var cut: Int64
+        var wrote: Int64?
+    }
+
+    struct Row: Sendable, CustomTestStringConvertible {
+        var testDescription: String
+        var ranks: [Rank?]
+        var hasLauncher = false
+        var isWhole: Bool
+    }
+
+    @Test(arguments: [
+        Row(
+            testDescription: "all save on the stop signal",
+            ranks: [
+                .init(trust: .success, cut: 0, wrote: 900),
+                .init(trust: .success, cut: 0, wrote: 800),
+            ],
+            isWhole: true),
+        Row(
+            testDescription: "all are killed between two saves",
+            ranks: [
+                .init(trust: .none, cut: 5_000, wrote: 0),
+                .init(trust: .none, cut: 2_000, wrote: 0),
+            ],
+            isWhole: true),
+        Row(
+            testDescription: "one is killed just before a save that the other makes",
+            ranks: [
+                .init(trust: .none, cut: 5_000, wrote: 2_100),
+                .init(trust: .none, cut: 2_000, wrote: 0),
+            ],
+            isWhole: false),
+        Row(
+            testDescription: "one saves its shard on the stop signal, and the other dies of it",
+            ranks: [
+                .init(trust: .success, cut: 2_000, wrote: 2_100),
+                .init(trust: .none, cut: 2_000, wrote: 0),
+            ],
+            isWhole: false),
+        Row(
+            testDescription: "one saves for all, and the other dies of the signal",
+            ranks: [
+                .init(trust: .success, cut: 2_000, wrote: 2_100), .init(trust: .none, cut: 1_000),
+            ],
+            isWhole: true),
+        Row(
+            testDescription: "one fails in the first save because the other was killed",
+            ranks: [
+                .init(trust: .failure, cut: 2_200, wrote: 2_100), .init(trust: .none, cut: 2_000),
+            ],
+            isWhole: false),
+        Row(
+            testDescription: "a launcher has succeeded",
+            ranks: [
+                .init(trust: .success, cut: 2_000, wrote: 1_900),
+                .init(trust: .none, cut: 2_000, wrote: 1_900),
+            ],
+            hasLauncher: true, isWhole: true),
+        Row(
+            testDescription: "one is lost",
+            ranks: [.init(trust: .success, cut: 2_000, wrote: 0), nil], isWhole: false),
+    ])
+    func `a final round is whole only if no rank was cut short in a save`(row: Row) {
+        var ends = RoundEnds(hasLauncher: row.hasLauncher)
+        for (number, rank) in row.ranks.enumerated() {
+            guard let rank else {
+                ends.add(lost: number)
+                continue
+            }
+            let end = RankPart.End(
+                rank.trust, cut: WallTime(milliseconds: rank.cut),
+                changed: WallTime(milliseconds: rank.wrote ?? 0), doubtfulFile: nil)
+            ends.add(end, of: number, hasWritten: rank.wrote != nil)
+        }
+        #expect((ends.doubt == nil) == row.isWhole)
+    }
+}
