@@ -70,6 +70,11 @@ extension World {
     func checkStoring(of id: ContainerID, hasFiles: Bool, on machine: Machine) {
         guard !isStudy else { return }
         outputChecker.asked(id, at: now)
+        if !hasFiles, ranks.owners[id.task] == nil, let spec = job(owning: id.task)?.spec,
+            spec.files != nil, spec.checkpoint != nil
+        {
+            checker.fail("\(machine.name) drops the files of \(id), which has checkpoints", at: now)
+        }
         guard let container = machine.runtime[id],
             container.hasLayer || !hasFiles || outputChecker.wasStored(id)
         else {

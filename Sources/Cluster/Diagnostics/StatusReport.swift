@@ -83,7 +83,8 @@ enum StatusReport {
             exit: row.reportedExit, claimed: row.claimed, started: row.started, ended: row.ended,
             reason: isOvertaken
                 ? "its node was lost before it reported an exit" : row.reason.message,
-            start: row.reason.start, preemptedFor: row.reason.preempted?.task)
+            start: row.reason.start, preemptedFor: row.reason.preempted?.task,
+            outputs: record.spec.files == nil ? AttemptOutputs() : row.outputs)
     }
 }
 

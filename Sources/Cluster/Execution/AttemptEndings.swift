@@ -205,8 +205,12 @@ struct AttemptEndings: Sendable {
 }
 
 extension Allocation {
-    /// A task that is handed back goes on elsewhere, and must not wait for its files.
-    fileprivate var filesToKeep: TaskFiles? { isHandedBack ? nil : spec.files }
+    /// A task that is handed back starts over elsewhere, and must not wait for its files.
+    ///
+    /// With checkpoints it goes on instead, so no later attempt writes those files again.
+    fileprivate var filesToKeep: TaskFiles? {
+        isHandedBack && spec.checkpoint == nil ? nil : spec.files
+    }
 }
 
 extension AttemptRow {

@@ -116,6 +116,8 @@ package struct AttemptStatus: Hashable, Sendable {
     package var start: CheckpointStart?
     /// The task or array for which its program was stopped, if it was preempted.
     package var preemptedFor: TaskID?
+    /// What it has left in the blob store, if the task has files.
+    package var outputs = AttemptOutputs()
 }
 
 /// All that one node knows about a task.
