@@ -231,6 +231,25 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --checkpoint out/ckpt --checkpoint-every 600s true
                 """#),
         OptionSample(
+            testDescription: "several checkpoint folders",
+            request: #"""
+                {"command":["true"],"checkpoint":"ckpt","checkpoint_every_seconds":600,\#
+                "more_checkpoints":["out/","/work/ckpt","/work"]}
+                """#,
+            wire: #"""
+                PQEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABcFgADBGNrcHQDb3V0AS4AgMDLrPYiAAA=
+                """#,
+            shown: #"""
+                {"checkpoint":"ckpt","checkpoint_every_seconds":600,"command":["true"],\#
+                "cpus":0.1,"files":{},"grace_seconds":10,"memory":67108864,\#
+                "more_checkpoints":["out","."],"network":"none",\#
+                "on_partition":"rerun","pids":4096,"restart":"on-node-loss",\#
+                "unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --checkpoint ckpt --checkpoint-every 600s --checkpoint out --checkpoint . true
+                """#),
+        OptionSample(
             testDescription: "array with dependencies",
             request: #"""
                 {"command":["true"],"array":{"indices":"7,1-5:2","chunk":2,"max_parallel":3,\#

@@ -71,7 +71,8 @@ import Testing
         // A shown task lacks the digests of its software, so `SoftwareUploadTests` has that sample.
         #expect(unset(in: specs, plainSpec) == (setByNodes + ["software"]).sorted())
         #expect(unset(in: specs.map(\.options), plainSpec.options) == [])
-        #expect(unset(in: views, plainView) == ["software"])
+        // No flag makes a desk, so `CheckpointOptionTests` has that one.
+        #expect(unset(in: views, plainView) == ["desk", "software"])
         #expect(unset(in: views.map(\.container), plainView.container) == [])
     }
 

@@ -159,9 +159,37 @@ extension CheckpointRegister: Lattice {}
         cluster.run(for: .seconds(5))
         let imported = try #require(
             cluster.createdSpec(of: FileCluster.task(2))?.files?.imports.first)
-        let expected = ImportedCheckpoint(folder: "ckpt", tree: tree(1).digest)
+        let expected = ImportedCheckpoint(folders: ["ckpt"], tree: tree(1).digest)
         #expect(imported.checkpoint == (takesCheckpoint ? expected : nil))
         #expect(imported.parts.map(\.tree) == (takesOutputs ? [tree(2).digest] : []))
+    }
+
+    @Test(
+        arguments: [
+            (["a", "b", "a/c"], "", ["a", "b"], true), (["a", "b"], "b/step", ["b"], false),
+            (["a", "."], "", ["."], false), (["."], "a", ["."], false),
+        ] as [([String], String, [String], Bool)])
+    func `a child takes every folder of the checkpoint that its path has`(
+        folders: [String], path: String, taken: [String], takesOutputs: Bool
+    ) throws {
+        let cluster = try FileCluster(2)
+        var spec = FileCluster.checkpointing(on: 0)
+        spec.checkpoint?.folders = folders
+        #expect(spec.requiredFeatures == .release4)
+        #expect(spec.checkpoint?.ofMember(1).folders == folders)
+        spec.timeout = .seconds(3)
+        let attempt = try cluster.launch(spec, as: task)
+        cluster.submit(
+            2, FileCluster.plain(after: [Dependency(on: task, .any, upload: path)], on: 1))
+        try cluster.save(1, in: attempt)
+        cluster.run(for: .seconds(1))
+        cluster.tell(0, .container(attempt.id, .exited(ExitStatus(code: 143))))
+        try cluster.answer(attempt, .notStored(CheckpointFailure(.interrupted)))
+        cluster.store(AttemptOutputs(files: tree(2)), of: attempt.id, on: 0)
+        cluster.run(for: .seconds(5))
+        let imported = try #require(
+            cluster.createdSpec(of: FileCluster.task(2))?.files?.imports.first)
+        #expect(imported.checkpoint?.folders == taken && imported.parts.isEmpty != takesOutputs)
     }
 
     @Test func `each member of an array has its own checkpoints, also in its result`() throws {
@@ -220,11 +248,15 @@ extension CheckpointRegister: Lattice {}
             number += 1
             return cluster.submit(number, spec)?.refusal?.message ?? "accepted"
         }
-        for folder in ["", ".", "/ckpt", "ckpt/", "a//b", "a/../b", "a\0"] {
-            let answer = refusal { $0.checkpoint?.folder = folder }
+        for folder in ["", "./a", "/ckpt", "ckpt/", "a//b", "a/../b", "a\0"] {
+            let answer = refusal { $0.checkpoint?.folders = [folder] }
             #expect(answer.contains("relative path"))
         }
-        #expect(refusal { $0.checkpoint?.folder = "runs/.../.ckpt" } == "accepted")
+        #expect(refusal { $0.checkpoint?.folders = ["runs/.../.ckpt", "."] } == "accepted")
+        for (count, text) in [(0, "1 to 16"), (16, "accepted"), (17, "1 to 16")] {
+            let answer = refusal { $0.checkpoint?.folders = (0..<count).map { "f\($0)" } }
+            #expect(answer.contains(text))
+        }
         for (seconds, text) in [
             (0.9, "every"), (1, "accepted"), (604_800, "accepted"), (604_801, "every"),
         ] {

@@ -49,7 +49,10 @@ import Testing
         "array":{"indices":"1",%} | "chunk":1024 "max_parallel":16384 "max_failures":10000 "chunk":null | "chunk":0 "chunk":1025 "max_parallel":16385 "max_failures":10001 "x":1 "entries":{"size_bytes":1,"entries":1}
         "array":{"indices":"1"},% | "stdin":false | "stdin":true "restart":"always" "terminal":{"rows":1,"columns":1}
         "dependencies":[{"task":"TASK",%}] | "condition":"any" "upload":null | "condition":"x" "upload":"/a" "x":1
-        "checkpoint":% | "a" "./a/b/" "/work/a" "..a" "work" "<255*a>" null | "" "." "./" "/" "/work" "/work/." "/a" "/workers/a" "a/.." "\u0000" "<256*a>" 1
+        "checkpoint":% | "a" "./a/b/" "/work/a" "..a" "work" "<255*a>" "." "./" "/work" "/work/." null | "" "/" "/a" "/workers/a" "a/.." "\u0000" "<256*a>" 1
+        "checkpoint":"a","more_checkpoints":% | [] ["b","."] ["b","b","b","b","b","b","b","b","b","b","b","b","b","b","b"] null | ["/b"] [""] "b" ["b","b","b","b","b","b","b","b","b","b","b","b","b","b","b","b"]
+        "more_checkpoints":% | [] null | ["b"]
+        "desk":% | true false null true,"checkpoint_every_seconds":5 | 1 false,"checkpoint_every_seconds":5 true,"array":{"indices":"1-2","chunk":2}
         "checkpoint":"a","checkpoint_every_seconds":% | 1 604800 null | 0.9 604801
         "checkpoint_every_seconds":% | null | 60
         "checkpoint":"a","array":{"indices":"1-2","chunk":%} | 1 null | 2

@@ -367,7 +367,7 @@ struct CheckpointTests {
                 var imported = ImportedFiles(
                     parent: bench.newID().task, parts: [OutputPart(tree: outputs.digest)],
                     path: path)
-                imported.checkpoint = ImportedCheckpoint(folder: "ckpt", tree: checkpoint.digest)
+                imported.checkpoint = ImportedCheckpoint(folders: ["ckpt"], tree: checkpoint.digest)
                 var spec = bench.task("grep -r . * | sort")
                 spec.files?.imports = [imported]
                 let (_, text, stored) = try await bench.complete(spec)

@@ -29,6 +29,8 @@ struct FileSelection {
     /// Whether entries were left out because they are in the top-level `.git`.
     private(set) var omitsGit = false
 
+    /// Whether the tree is a checkpoint with marks, which are no files of the task.
+    private var hasMarks = false
     private var globs: DownloadGlobs?
     /// The folders that match a glob or lead to a match.
     private var folders: Set<TreePath> = []
@@ -85,7 +87,13 @@ struct FileSelection {
         path.bytes.prefix { $0 != UInt8(ascii: "/") }.elementsEqual(git)
     }
 
-    private func isHidden(_ path: TreePath) -> Bool { !includesGit && FileSelection.isInGit(path) }
+    private func isHidden(_ path: TreePath) -> Bool {
+        isMark(path) || !includesGit && FileSelection.isInGit(path)
+    }
+
+    private func isMark(_ path: TreePath) -> Bool {
+        hasMarks && CheckpointMarks.folder.contains(path)
+    }
 
     /// Selects what `subpath` leads to, or the matches of a glob that goes on from there.
     ///
@@ -108,6 +116,8 @@ struct FileSelection {
             guard subpath.contains(entry.path) else { return }
             while parents.last?.contains(entry.path) == false { parents.removeLast() }
             if entry.kind == .folder { parents.append(entry.path) }
+            if CheckpointMarks.begin(at: entry) { hasMarks = true }
+            guard !isMark(entry.path) else { return }
             guard globs?.matches(entry.path, isFolder: entry.kind == .folder) != false else {
                 return
             }

@@ -17,6 +17,8 @@ struct UploadPlan: Sendable {
     let software: SoftwarePlan?
     /// An environment that stays behind, though the command may need it.
     var omittedEnvironment: String?
+    /// What the user must know about the local checkpoint folders.
+    private(set) var notices: [String] = []
 
     /// Where a program goes whose name is taken by another upload.
     static let spareFolder = ".magpie-program"
@@ -28,15 +30,17 @@ struct UploadPlan: Sendable {
 
     /// Checks the flags against the files in `folder`; reads only ignore files and Git's own.
     ///
-    /// - Throws: `InvalidInput` or `FileTreeError` for an upload that cannot work.
+    /// - Throws: `InvalidInput`, `FileTreeError` or `ClientFailure` for an upload that cannot work.
     init(
         _ files: FileArguments, for spec: SpecView, beside software: SoftwarePlan? = nil,
         in folder: String = "."
     ) throws {
         (command, self.software) = (spec.command, software)
         if let program = software?.program { command[0] = program }
+        let checkpoints = try LocalCheckpoints(for: spec)
         if files.here {
             sources = [PackSource(path: folder, usesIgnoreRules: true)]
+            sources[0].keptFolders = checkpoints.keptFolders
             sources[0].ignoreContext = IgnoreContext(
                 environment: ProcessInfo.processInfo.environment
             ) { Output.error("client: \($0)") }
@@ -47,6 +51,8 @@ struct UploadPlan: Sendable {
         }
         for index in sources.indices { sources[index].omittedPaths = software?.takenPaths ?? [] }
         sources = try RepositoryUpload.completing(sources)
+        try checkpoints.check(sources)
+        notices = try checkpoints.notices(sources)
         if files.isGiven, !files.here,
             (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true
         {

@@ -41,13 +41,13 @@ struct FileArguments: ParsableArguments {
     var withEnv = false
     @Flag(help: "Do not send an environment automatically.")
     var withoutEnv = false
-    @Option(for: \.checkpoint) var checkpoint: String?
+    @Option(for: \.checkpoint) var checkpoint: [String]
     @Option(for: \.checkpointEverySeconds) var checkpointEvery: String?
 
     /// Whether any of the flags was given that give the task a `/work`.
     var isGiven: Bool {
         here || !upload.isEmpty || !uploadFrom.isEmpty || !download.isEmpty || namesSoftware
-            || checkpoint != nil
+            || !checkpoint.isEmpty
     }
     /// Whether the user has asked for installed folders.
     var namesSoftware: Bool { withEnv || !with.isEmpty }
@@ -60,7 +60,8 @@ struct FileArguments: ParsableArguments {
             throw ClientFailure(
                 run: "--with-env cannot be combined with --without-env; omit one of them")
         }
-        try spec.set(\.checkpoint, from: checkpoint)
+        try spec.set(\.checkpoint, from: checkpoint.first)
+        try spec.set(\.moreCheckpoints, from: Array(checkpoint.dropFirst()))
         try spec.set(\.checkpointEverySeconds, from: checkpointEvery)
         guard isGiven else { return }
         let patterns = download.map(FileArguments.relative)

@@ -150,6 +150,7 @@ struct RunCommand: AsyncParsableCommand {
         let software = try await software(for: choice, command: spec.command, api)
         var plan = try UploadPlan(files, for: spec, beside: software)
         plan.omittedEnvironment = choice.omitted
+        for notice in plan.notices { Output.error("client: \(notice)") }
         if let image = task.image {
             try await ImagePull(connection: connection).prepare(image, pull ?? .missing)
         }
@@ -269,11 +270,11 @@ struct RunCommand: AsyncParsableCommand {
 
     /// The option with which people set a field of a submission.
     static func option(of field: String) -> String {
-        let arrayFlags = [
+        let flags = [
             "array": "--array", "array.chunk": "--chunk", "array.max_parallel": "--max-parallel",
-            "array.max_failures": "--max-failures",
+            "array.max_failures": "--max-failures", "more_checkpoints": "--checkpoint",
         ]
-        return arrayFlags[field]
+        return flags[field]
             ?? TaskOption.all.first { $0.key == field }?.flag.map { "--\($0.name)" }
             ?? "the \(field)"
     }

@@ -20,6 +20,7 @@ struct RunLine {
             let arguments = option.arguments(shown)
             if arguments != option.arguments(defaults) { words += arguments }
         }
+        words += (spec.moreCheckpoints ?? []).flatMap { ["--checkpoint", $0] }
         let dependencies = spec.dependencies ?? []
         if let files = spec.files {
             let isImplied =

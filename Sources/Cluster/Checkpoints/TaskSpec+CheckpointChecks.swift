@@ -6,9 +6,9 @@ extension TaskSpec {
         guard let checkpoint else { return }
         let faults: [(isPresent: Bool, text: String)] = [
             (
-                !CheckpointSpec.isValid(folder: checkpoint.folder),
-                "--checkpoint must name a folder below \(TaskFiles.directory) by a relative path "
-                    + "without . or .., such as ckpt"
+                !checkpoint.hasValidFolders,
+                "--checkpoint must name 1 to \(CheckpointSpec.foldersMax) folders, each . or a "
+                    + "relative path below \(TaskFiles.directory) without . or .., such as ckpt"
             ),
             (
                 !CheckpointSpec.intervals.contains(checkpoint.interval),

@@ -40,7 +40,7 @@ struct ParentOutputs {
                 if outcome.kind != .complete {
                     imported.checkpoint = take(checkpointOf: parent, for: path)
                 }
-                if imported.checkpoint.map({ path.isAtOrBelow($0.folder) }) != true {
+                if imported.checkpoint?.folders.contains(where: path.isAtOrBelow) != true {
                     imported.parts = try parts(of: parent, outcome, table)
                 }
             }
@@ -126,12 +126,14 @@ struct ParentOutputs {
     private mutating func take(checkpointOf parent: TaskRecord, for path: String)
         -> ImportedCheckpoint?
     {
-        guard let folder = parent.spec.checkpoint?.folder,
-            let tree = parent.checkpoints.first?.tree,
-            path.isAtOrBelow(folder) || folder.isAtOrBelow(path)
-        else { return nil }
+        let named = parent.spec.checkpoint?.folders ?? []
+        let folders = named.filter { folder in
+            (path.isAtOrBelow(folder) || folder.isAtOrBelow(path))
+                && !named.contains { $0 != folder && folder.isAtOrBelow($0) }
+        }
+        guard !folders.isEmpty, let tree = parent.checkpoints.first?.tree else { return nil }
         unpackTime += tree.unpackTime
-        return ImportedCheckpoint(folder: folder, tree: tree.digest)
+        return ImportedCheckpoint(folders: folders, tree: tree.digest)
     }
 
     /// Counts the tree that a task or one of its chunks has left, and returns it.
@@ -151,7 +153,8 @@ struct ParentOutputs {
 extension String {
     /// Whether this relative path is another one, or lies below it.
     fileprivate func isAtOrBelow(_ other: String) -> Bool {
-        split(separator: "/").starts(with: other.split(separator: "/"))
+        other == CheckpointSpec.wholeWork
+            || split(separator: "/").starts(with: other.split(separator: "/"))
     }
 }
 

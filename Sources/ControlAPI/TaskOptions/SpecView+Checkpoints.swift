@@ -2,13 +2,31 @@ import Model
 
 /// The options that let a task keep its progress.
 extension SpecView {
-    /// The folder comes first, since the interval belongs to it.
+    /// The first folder comes first and the interval last, since each row adds to those before it.
     static let checkpointOptions: [TaskOption] = [
         TaskOption(
             "checkpoint", .init("checkpoint", value: "dir"),
             view: \.checkpoint, spec: \.checkpointFolder, type: .checkpointFolder,
             help: "Store this folder of /work regularly and when an attempt ends, and put it back "
-                + "for the next attempt or a retry, on any node."),
+                + "for the next attempt or a retry, on any node. With '.', store all changes to "
+                + "/work that no ignore rule excludes. Repeatable.",
+            apiHelp: "Store this folder of /work regularly and when an attempt ends, and put it "
+                + "back for the next attempt or a retry, on any node. With '.', store all changes "
+                + "to /work that no ignore rule excludes."),
+        TaskOption(
+            "more_checkpoints", nil, view: \.moreCheckpoints, spec: \.moreCheckpointFolders,
+            type: OptionType<[String], [String]>.list(of: .checkpointFolder).requiring(
+                { $0.count < CheckpointSpec.foldersMax },
+                else: { _ in
+                    "a task may have \(CheckpointSpec.foldersMax) checkpoint folders; name a "
+                        + "folder that holds several of them"
+                }
+            ).accepting("maxItems", CheckpointSpec.foldersMax - 1),
+            help: "Further folders that are stored together with checkpoint."),
+        TaskOption(
+            "desk", nil, view: \.desk, spec: \.isDesk, type: .flag,
+            help: "Store the changes to the rest of /work too, file by file, for a task in which "
+                + "somebody works."),
         TaskOption(
             "checkpoint_every_seconds", .init("checkpoint-every", value: "duration"),
             view: \.checkpointEverySeconds, spec: \.checkpointInterval,
@@ -20,9 +38,18 @@ extension SpecView {
                 + "minutes)."),
     ]
 
+    /// All folders that `--checkpoint` has named.
+    package var checkpointFolders: [String] {
+        (checkpoint.map { [$0] } ?? []) + (moreCheckpoints ?? [])
+    }
+
     /// Checks the checkpoint options against the others, of which `spec` was made.
     func checkCheckpoints(in spec: TaskSpec) throws(InvalidInput) {
-        guard let folder = spec.checkpoint?.folder else {
+        guard checkpoint != nil || checkpointFolders.isEmpty else {
+            throw InvalidInput(
+                field: "more_checkpoints", "needs a first folder; put one into checkpoint")
+        }
+        guard let folders = spec.checkpoint?.folders else {
             guard checkpointEverySeconds != nil else { return }
             throw InvalidInput(
                 field: "checkpoint_every_seconds", "needs a folder to store; add --checkpoint DIR")
@@ -37,11 +64,14 @@ extension SpecView {
             throw refusal(
                 "cannot be combined with files.program, which may run without /work; omit that")
         }
-        let names = "\(TaskFiles.directory)/\(folder)".pathNames
         let mounts =
             spec.volumes.map(\.target) + spec.options.tmpfs.map(\.target)
             + (spec.software?.folders.map(\.path) ?? [])
-        if let mount = mounts.first(where: { names.starts(with: $0.pathNames) }) {
+        for folder in folders {
+            let names = "\(TaskFiles.directory)/\(folder)".pathNames
+            guard let mount = mounts.first(where: { names.starts(with: $0.pathNames) }) else {
+                continue
+            }
             throw refusal(
                 "\(folder) lies in the mount at \(mount), which is not stored; choose another folder"
             )
@@ -51,8 +81,26 @@ extension SpecView {
 
 extension TaskSpec {
     fileprivate var checkpointFolder: String? {
-        get { checkpoint?.folder }
+        get { checkpoint?.folders.first }
         set { checkpoint = newValue.map { CheckpointSpec(folder: $0) } }
+    }
+
+    /// A folder that is named twice counts once.
+    fileprivate var moreCheckpointFolders: [String] {
+        get { Array((checkpoint?.folders ?? []).dropFirst()) }
+        set {
+            for folder in newValue where checkpoint?.folders.contains(folder) == false {
+                checkpoint?.folders.append(folder)
+            }
+        }
+    }
+
+    fileprivate var isDesk: Bool {
+        get { checkpoint?.isDesk ?? false }
+        set {
+            if newValue, checkpoint == nil { checkpoint = CheckpointSpec(folders: []) }
+            checkpoint?.isDesk = newValue
+        }
     }
 
     fileprivate var checkpointInterval: Duration? {
@@ -79,8 +127,8 @@ extension OptionType<String, String> {
     fileprivate static let checkpointFolder = parsed(folder, show: { $0 })
         .accepting("maxLength", TaskFiles.pathSizeBytesMax)
         .accepting(
-            pattern: #"^(/+work/|[^/])"#,
-            except: #"\u0000|(^|/)\.\.(/|$)|^(/+work)?(\.?/)*\.?$|[^/]{256}"#)
+            pattern: #"^(/+work(/|$)|[^/])"#,
+            except: #"\u0000|(^|/)\.\.(/|$)|[^/]{256}"#)
 
     private static func folder(_ text: String) throws(InvalidInput) -> String {
         var names = text.pathNames
@@ -92,11 +140,9 @@ extension OptionType<String, String> {
             names.removeFirst()
         }
         guard !names.contains("..") else { throw InvalidInput("\(text) contains '..'; \(advice)") }
-        guard !names.isEmpty else {
-            throw InvalidInput("all of \(TaskFiles.directory) cannot be a checkpoint; \(advice)")
-        }
-        let folder = names.joined(separator: "/")
-        guard text.utf8.count <= TaskFiles.pathSizeBytesMax, CheckpointSpec.isValid(folder: folder),
+        guard !text.isEmpty else { throw InvalidInput("the path is empty; \(advice)") }
+        let folder = names.isEmpty ? CheckpointSpec.wholeWork : names.joined(separator: "/")
+        guard text.utf8.count <= TaskFiles.pathSizeBytesMax, !text.utf8.contains(0),
             names.count <= depthMax, names.allSatisfy({ $0.utf8.count <= nameSizeBytesMax })
         else {
             throw InvalidInput(

@@ -50,6 +50,10 @@ package struct SpecView: Hashable, Sendable {
     package var files: FilesView?
     /// The folder of `/work` that is stored, and put back for the next attempt.
     package var checkpoint: String?
+    /// Further such folders.
+    package var moreCheckpoints: [String]?
+    /// Whether the rest of `/work` is stored too, file by file.
+    package var desk: Bool?
     /// Seconds between two checkpoints.
     package var checkpointEverySeconds: Double?
     /// The installed folders that travel with the task.

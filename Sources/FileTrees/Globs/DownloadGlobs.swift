@@ -26,6 +26,11 @@ package struct DownloadGlobs: Sendable {
         add(path)
     }
 
+    /// Matches these paths, whatever characters they have; none may be the root.
+    package init(paths: [TreePath]) {
+        for path in paths { add(path) }
+    }
+
     /// Parses patterns, and refuses those that are malformed or lead out of `/work`.
     package init(_ texts: [String]) throws(FileTreeError) {
         guard texts.count <= TaskFiles.downloadsMax else {

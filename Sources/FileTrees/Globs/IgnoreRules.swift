@@ -25,7 +25,7 @@ struct IgnoreRules {
     /// The names that lead to it from where the rules start.
     private var names: [ArraySlice<UInt8>] = []
 
-    private static let ownName = ".magpieignore"
+    static let ownName = ".magpieignore"
 
     /// The rules in a folder, with those that are passed down from the top of its repository.
     ///
@@ -57,6 +57,18 @@ struct IgnoreRules {
                 "Git ignores this folder, so only its tracked files are sent; to send all, use "
                     + "--upload .")
         }
+    }
+
+    /// Sends folders below the current one, as if the weakest `.magpieignore` had a `!` rule for each.
+    mutating func keep(_ folders: [TreePath]) {
+        guard !folders.isEmpty else { return }
+        let lines = folders.map { folder -> ArraySlice<UInt8> in
+            let pattern = folder.bytes.flatMap { byte -> [UInt8] in
+                #"*?[\"#.utf8.contains(byte) ? [.backslash, byte] : [byte]
+            }
+            return (Array("!/".utf8) + pattern + [.slash])[...]
+        }
+        files.insert(IgnoreFile(lines: lines, depth: names.count), at: 0)
     }
 
     /// Moves into a subfolder that is sent or searched.

@@ -1,7 +1,7 @@
 import Glibc
 package import Model
 
-/// What one walk tells about a folder that a running task may be changing; it reads no file.
+/// What one walk tells about folders that a running task may be changing; it reads no file.
 package struct FolderSurvey: Sendable {
     /// What is at the path.
     package enum Finding: Sendable {
@@ -13,7 +13,7 @@ package struct FolderSurvey: Sendable {
         case folder
     }
 
-    /// What is at the path.
+    /// What is at the paths: `notFolder` if it is at any, and `missing` only if all are.
     package private(set) var finding = Finding.missing
     /// Whether the folder has a file or a link, at any depth.
     package private(set) var hasFiles = false
@@ -25,58 +25,116 @@ package struct FolderSurvey: Sendable {
     package private(set) var latestChange: (path: TreePath, nanoseconds: Int64)?
     /// Those that exist of the files that were to be set aside.
     package private(set) var setAside: [TreePath: FileStatus] = [:]
+    /// Those of the other files that changed last: all, or at least `recentFilesMin`.
+    package private(set) var recentFiles: [TreePath: FileStatus] = [:]
+
+    /// At most twice as many recent files are kept.
+    package static let recentFilesMin = 128
 
     /// The time with which the kernel would stamp a change now, since 1970.
     package static var nowNanoseconds: Int64 { FileClock.now }
 
-    /// Walks what is at `path` below `top`, and follows no link on the way there or inside.
+    /// Walks what is at `paths` below `top`, and follows no link on the way there or inside.
     ///
-    /// - Throws: `FileTreeError` if the folder cannot be read, or exceeds the limits of a tree.
-    package init(of path: TreePath, in top: String, settingAside aside: Set<TreePath> = []) throws {
+    /// - Parameters:
+    ///   - paths: The folders, of which none lies in another.
+    ///   - top: What they are relative to.
+    ///   - aside: The files that go into `setAside`.
+    ///   - rules: Leave entries out, if the only path is the root.
+    /// - Throws: `FileTreeError` if a folder cannot be read, or exceeds the limits of a tree.
+    package init(
+        of paths: [TreePath], in top: String, settingAside aside: Set<TreePath> = [],
+        rules: WorkRules? = nil
+    ) throws {
+        var hashers = (all: BlobHasher(), rest: BlobHasher())
+        for path in paths {
+            guard let folder = try open(path, in: top, isOneOfSeveral: paths.count > 1) else {
+                continue
+            }
+            if finding == .missing { finding = .folder }
+            // No walk yields the top, whose time alone tells that something was removed from it.
+            if path.isRoot, let status = folder.status { add(path, status, &hashers) }
+            try Self.walk(folder, at: path) { item in
+                guard rules?.decide(item.path, item.status) != .skip else { return false }
+                // In an upper folder, this may be the whiteout of an input.
+                guard item.status.kind != nil || path.isRoot else { return true }
+                hasFiles = hasFiles || item.status.kind != .folder
+                if item.status.kind == .file, aside.contains(item.path) {
+                    setAside[item.path] = item.status
+                }
+                add(item.path, item.status, &hashers)
+                return true
+            }
+        }
+        (version, fingerprint) = (hashers.all.digest(), hashers.rest.digest())
+    }
+
+    private mutating func open(_ path: TreePath, in top: String, isOneOfSeveral: Bool) throws
+        -> OpenFile?
+    {
         var parent = try OutputFolder.destination(top).file
         for name in path.names {
-            guard let kind = parent.status(of: FileName(name))?.kind else { return }
+            guard let kind = parent.status(of: FileName(name))?.kind else {
+                // The others would pass for quiet while this one is being replaced.
+                if isOneOfSeveral, let status = parent.status { noteChange(of: path, status) }
+                return nil
+            }
             guard kind == .folder, let inner = parent.enterFolder(FileName(name)) else {
                 finding = .notFolder
-                return
+                return nil
             }
             parent = inner
         }
-        finding = .folder
-        var (all, rest) = (BlobHasher(), BlobHasher())
-        let source = PackSource(path: "/proc/self/fd/\(parent.descriptor)/.", destination: path)
+        return parent
+    }
+
+    private static func walk(_ folder: OpenFile, at path: TreePath, visit: (WalkItem) -> Bool)
+        throws
+    {
+        let source = PackSource(path: "/proc/self/fd/\(folder.descriptor)/.", destination: path)
+        defer { withExtendedLifetime(folder) {} }
         do {
             try MergedWalk([source], isUntrusted: true).run { item in
-                guard path.contains(item.path), item.status.kind != nil else { return true }
-                guard TreePath.isValid(item.path.bytes) else {
+                guard path.contains(item.path) else { return true }
+                guard item.status.kind == nil || TreePath.isValid(item.path.bytes) else {
                     throw FileTreeError(.limit, "a path is too long or too deep")
                 }
-                hasFiles = hasFiles || item.status.kind != .folder
-                let stamp = Self.stamp(of: item)
-                all.update(stamp)
-                guard item.status.kind != .file || !aside.contains(item.path) else {
-                    setAside[item.path] = item.status
-                    return true
-                }
-                rest.update(stamp)
-                if item.status.changedNanoseconds >= latestChange?.nanoseconds ?? .min {
-                    latestChange = (item.path, item.status.changedNanoseconds)
-                }
-                return true
+                return visit(item)
             }
         } catch let error as FileTreeError {
             throw FileTreeError(error.code, "\(error)".replacing(source.path, with: "\(path)"))
         }
-        withExtendedLifetime(parent) { (version, fingerprint) = (all.digest(), rest.digest()) }
     }
 
-    private static func stamp(of item: WalkItem) -> [UInt8] {
-        var writer = ByteWriter()
-        writer.blob(item.path.bytes)
-        writer.varint(item.status.sizeBytes)
-        writer.varint(item.status.inode)
-        writer.signed(item.status.modifiedNanoseconds)
-        writer.signed(item.status.changedNanoseconds)
-        return writer.bytes
+    private mutating func add(
+        _ path: TreePath, _ status: FileStatus, _ hashers: inout (all: BlobHasher, rest: BlobHasher)
+    ) {
+        var stamp = ByteWriter()
+        stamp.blob(path.bytes)
+        stamp.varint(status.sizeBytes)
+        stamp.varint(status.inode)
+        stamp.signed(status.modifiedNanoseconds)
+        stamp.signed(status.changedNanoseconds)
+        hashers.all.update(stamp.bytes)
+        guard setAside[path] == nil else { return }
+        hashers.rest.update(stamp.bytes)
+        if status.kind == .file { addRecent(path, status) }
+        noteChange(of: path, status)
+    }
+
+    private mutating func addRecent(_ path: TreePath, _ status: FileStatus) {
+        if recentFiles.count == 2 * Self.recentFilesMin {
+            let times = recentFiles.sorted {
+                $0.value.changedNanoseconds < $1.value.changedNanoseconds
+            }
+            for (path, _) in times.dropLast(Self.recentFilesMin) { recentFiles[path] = nil }
+        }
+        recentFiles[path] = status
+    }
+
+    private mutating func noteChange(of path: TreePath, _ status: FileStatus) {
+        if status.changedNanoseconds >= latestChange?.nanoseconds ?? .min {
+            latestChange = (path, status.changedNanoseconds)
+        }
     }
 }

@@ -16,8 +16,8 @@ final class OverlayChanges {
 
     private var levels: [Level]
 
-    private static let redirect = "trusted.overlay.redirect"
-    private static let metacopy = "trusted.overlay.metacopy"
+    static let redirect = "trusted.overlay.redirect"
+    static let metacopy = "trusted.overlay.metacopy"
 
     init(inputs: String, upper: String) throws(FileTreeError) {
         levels = [
@@ -94,7 +94,8 @@ extension WalkItem {
 }
 
 extension OpenFile {
-    fileprivate func has(_ attribute: String) -> Bool {
+    /// Whether it has an extended attribute.
+    func has(_ attribute: String) -> Bool {
         magpie_has_attribute(descriptor, attribute) != 0
     }
 }

@@ -12,6 +12,8 @@ package struct PackSource: Hashable, Sendable {
     package var ignoreContext: IgnoreContext?
     /// The paths in the tree at which its entries are left out.
     package var omittedPaths: [TreePath] = []
+    /// Folders below it that are sent although Git ignores them; `.magpieignore` outranks this.
+    package var keptFolders: [TreePath] = []
     /// Whether every `__pycache__` below it is left out.
     package var omitsBytecode = false
     /// Whether it replaces what the walk of another source finds at its destination.
@@ -67,6 +69,10 @@ package struct PackOptions {
     package var isUntrusted = false
     /// Which entries are packed.
     package var selection = PackSelection.all
+    /// Folders that are selected with all below them; in an overlay, the upper folder must lead to them.
+    package var wholePaths: [TreePath] = []
+    /// What the tree says besides its files; the filter must leave out their folder.
+    package var marks = CheckpointMarks()
     /// Narrows the selection.
     package var filter: ((TreePath, FileStatus) -> PackDecision)?
     /// The largest total size; at most that of `TreeLimits`.

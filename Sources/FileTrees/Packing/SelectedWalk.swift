@@ -52,6 +52,7 @@ final class SelectedWalk {
     }
 
     private func selection(of item: WalkItem) -> PackDecision {
+        if options.wholePaths.contains(where: { $0.contains(item.path) }) { return .include }
         switch options.selection {
         case .all:
             return .include

@@ -119,6 +119,7 @@ final class SourceWalker {
         try rules?.enter(item.path.name[...])
         if levels.isEmpty, item.source.usesIgnoreRules {
             rules = try IgnoreRules(in: item.source.path, context: item.source.ignoreContext)
+            rules?.keep(item.source.keptFolders)
         }
         levels.append(
             Level(item: item, folder: folder, listing: listing, rules: rules, isYielded: isYielded))

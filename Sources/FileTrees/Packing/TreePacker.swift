@@ -9,12 +9,21 @@ package enum TreePacker {
     package static func pack(
         _ sources: [PackSource], into sink: some BlobSink, options: PackOptions = PackOptions()
     ) throws -> PackResult {
+        var marks = try options.marks.entries()[...]
+        var options = options
+        options.entryCountMax -= min(options.entryCountMax, UInt64(marks.count))
         let walk = try SelectedWalk(sources, options: options)
         let outlet = BlobOutlet(sink)
         defer { outlet.abandon() }
         let builder = TreeBuilder(outlet: outlet, cache: options.cache)
         let packer = EntryPacker(builder: builder, outlet: outlet, options: options)
-        try walk.run(packer.add)
+        try walk.run { item in
+            while let mark = marks.first, mark.path < item.path {
+                try builder.add(marks.removeFirst())
+            }
+            try packer.add(item)
+        }
+        for mark in marks { try builder.add(mark) }
         return PackResult(
             tree: try builder.finish(), skipped: walk.skipped, skippedCount: walk.skippedCount,
             vanished: packer.vanished, vanishedCount: packer.vanishedCount,
@@ -28,6 +37,15 @@ package enum TreePacker {
         let walk = try SelectedWalk(sources, options: options)
         try walk.run { _ in }
         return walk.total
+    }
+
+    /// Lists the files and links that `pack` would take, without reading any.
+    package static func forEachFile(
+        of sources: [PackSource], options: PackOptions, _ body: (TreePath) -> Void
+    ) throws {
+        try SelectedWalk(sources, options: options).run {
+            if $0.status.kind != .folder { body($0.path) }
+        }
     }
 }
 

@@ -27,7 +27,7 @@ package final class LayeredUnpacker {
     ///   - manifest: The tree.
     ///   - path: The part to take, which keeps its place; if it is a link, its target comes too.
     ///   - exclusions: Files and links to leave out.
-    ///   - omitted: A folder to leave out without counting it, since another tree brings it.
+    ///   - omitted: Folders to leave out without counting them, since another tree brings them.
     ///   - suffix: Is added to the name of an entry that differs from the one in its place. Without
     ///     a suffix, such an entry is left out.
     ///   - source: Has the tree's blobs.
@@ -37,12 +37,12 @@ package final class LayeredUnpacker {
     @discardableResult
     package func add(
         _ manifest: TreeManifest, below path: TreePath = .root,
-        except exclusions: Set<TreePath> = [], omitting omitted: TreePath? = nil, suffix: String?,
+        except exclusions: Set<TreePath> = [], omitting omitted: [TreePath] = [], suffix: String?,
         from source: some BlobSource, admit: (TreeProgress) throws -> Void = { _ in }
     ) throws -> Bool {
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
         try meter.add()
-        guard omitted?.contains(path) != true else { return false }
+        guard !omitted.contains(where: { $0.contains(path) }) else { return false }
         var part = DownloadGlobs(path: path)
         if !path.isRoot, let route = try LinkResolver(manifest, from: source).resolve(path),
             let link = route.links.first, !route.end.contains(link)
@@ -60,7 +60,7 @@ package final class LayeredUnpacker {
             if suffix == nil { displaced.add(clash) } else { renamed.add(clash) }
         }
         try reader.read { entry in
-            guard omitted?.contains(entry.path) != true,
+            guard !omitted.contains(where: { $0.contains(entry.path) }),
                 path.isRoot
                     || part.decision(on: entry.path, isFolder: entry.kind == .folder) != .skip
             else { return false }

@@ -84,16 +84,16 @@ package struct CheckpointStart: Hashable, Sendable {
     }
 }
 
-/// The checkpoint of a parent, which stands for its folder among that parent's outputs.
+/// The checkpoint of a parent, which stands for its folders among that parent's outputs.
 package struct ImportedCheckpoint: Hashable, Sendable {
-    /// The parent's checkpoint folder, relative to `/work`.
-    package var folder: String
+    /// The folders that are taken from it, relative to `/work`; none lies in another.
+    package var folders: [String]
     /// The checkpoint's tree.
     package var tree: BlobDigest
 
     /// Describes a parent's checkpoint.
-    package init(folder: String, tree: BlobDigest) {
-        self.folder = folder
+    package init(folders: [String], tree: BlobDigest) {
+        self.folders = folders
         self.tree = tree
     }
 }

@@ -1,4 +1,4 @@
-/// A folder of `/work` that is stored while a task runs, and put back for its next attempt.
+/// The part of `/work` that is stored while a task runs, and put back for its next attempt.
 package struct CheckpointSpec: Hashable, Sendable {
     /// The checkpoint that one member of a retried array starts from.
     package struct MemberStart: Hashable, Sendable {
@@ -14,8 +14,10 @@ package struct CheckpointSpec: Hashable, Sendable {
         }
     }
 
-    /// The folder, relative to `/work`; see `isValid(folder:)`.
-    package var folder: String
+    /// The folders that the user named, relative to `/work`; see `hasValidFolders`.
+    package var folders: [String]
+    /// Whether somebody works in the task, so that the rest of `/work` is stored too, file by file.
+    package var isDesk = false
     /// How often it is stored if it has changed; within `intervals`.
     package var interval: Duration
     /// What a retry starts from until it has a checkpoint of its own.
@@ -25,6 +27,10 @@ package struct CheckpointSpec: Hashable, Sendable {
     /// The same for the members of a retried array, in rising order.
     package var memberStarts: [MemberStart] = []
 
+    /// The folder that stands for all of `/work`, which is stored as changes to the inputs.
+    package static let wholeWork = "."
+    /// How many folders a task may name.
+    package static let foldersMax = 16
     /// The interval of a task that names none.
     package static let intervalDefault: Duration = .seconds(300)
     /// The intervals that a task may have.
@@ -34,12 +40,20 @@ package struct CheckpointSpec: Hashable, Sendable {
 
     /// Describes a task's checkpoints.
     package init(
+        folders: [String], interval: Duration = CheckpointSpec.intervalDefault,
+        start: Checkpoint? = nil
+    ) {
+        self.folders = folders
+        self.interval = interval
+        self.start = start
+    }
+
+    /// Describes the checkpoints of one folder.
+    package init(
         folder: String, interval: Duration = CheckpointSpec.intervalDefault,
         start: Checkpoint? = nil
     ) {
-        self.folder = folder
-        self.interval = interval
-        self.start = start
+        self.init(folders: [folder], interval: interval, start: start)
     }
 
     /// Whether a path names a folder below `/work`, without empty, `.` or `..` components.
@@ -51,8 +65,20 @@ package struct CheckpointSpec: Hashable, Sendable {
             && !names.contains { $0.count <= 2 && $0.allSatisfy { $0 == dot } }
     }
 
-    /// All folders that are stored; `.` stands for all of `/work`.
-    package var folders: [String] { [folder] }
+    /// Whether there is something to store, and each folder is `wholeWork` or lies below it.
+    package var hasValidFolders: Bool {
+        (isDesk || !folders.isEmpty) && folders.count <= Self.foldersMax
+            && folders.allSatisfy { $0 == Self.wholeWork || Self.isValid(folder: $0) }
+    }
+
+    /// Whether all of `/work` is stored.
+    package var coversWork: Bool { isDesk || folders.contains(Self.wholeWork) }
+
+    /// Whether it is one folder below `/work`, which is all that release 0.3.0 knows.
+    package var isSingleFolder: Bool { folders.count == 1 && !coversWork }
+
+    /// The first folder that is stored, or `wholeWork` if all of it is.
+    package var folder: String { coversWork ? Self.wholeWork : folders.first ?? "" }
 
     /// The trees that the task, or its members, start from.
     package var startTrees: [FileTree] {
@@ -61,15 +87,21 @@ package struct CheckpointSpec: Hashable, Sendable {
 
     /// These settings of an array, for one of its members.
     package func ofMember(_ index: UInt32) -> CheckpointSpec {
-        let start = memberStarts.first { $0.index == index }?.checkpoint
-        return CheckpointSpec(folder: folder, interval: interval, start: start)
+        var spec = self
+        spec.memberStarts = []
+        spec.start = memberStarts.first { $0.index == index }?.checkpoint
+        return spec
     }
 }
 
 extension CheckpointSpec: WireCodable {
-    /// Writes all properties.
+    /// Writes all properties; an empty text in the place of the single folder announces a list.
     package func encode(into writer: inout ByteWriter) {
-        writer.string(folder)
+        writer.string(isSingleFolder ? folder : "")
+        if !isSingleFolder {
+            writer.list(folders) { $0.string($1) }
+            writer.bool(isDesk)
+        }
         writer.signed(interval.nanoseconds)
         writer.bool(start != nil)
         start?.encode(into: &writer)
@@ -81,14 +113,35 @@ extension CheckpointSpec: WireCodable {
 
     /// Reads all properties, within their bounds.
     package init(from reader: inout ByteReader) throws(CodecError) {
-        folder = try reader.string(max: TaskFiles.pathSizeBytesMax)
+        let single = try reader.string(max: TaskFiles.pathSizeBytesMax)
+        folders = [single]
+        if single.isEmpty {
+            folders = try reader.list(max: Self.foldersMax) { (reader) throws(CodecError) in
+                try reader.string(max: TaskFiles.pathSizeBytesMax)
+            }
+            isDesk = try reader.bool()
+        }
         interval = .nanoseconds(try reader.signed())
         start = try reader.bool() ? try Checkpoint(from: &reader) : nil
         memberStarts = try reader.list(max: Self.memberStartsMax) { (reader) throws(CodecError) in
             MemberStart(index: try reader.varint32(), checkpoint: try Checkpoint(from: &reader))
         }
-        guard Self.isValid(folder: folder), Self.intervals.contains(interval) else {
+        guard hasValidFolders, isSingleFolder != single.isEmpty, Self.intervals.contains(interval)
+        else {
             throw .outOfBounds
         }
+    }
+}
+
+extension FieldFormat<CheckpointSpec?> {
+    /// The content of the field for a single folder, or of the one for all else.
+    static func checkpoint(isSingleFolder: Bool) -> Self {
+        Self(
+            write: { $0?.encode(into: &$1) },
+            read: { (reader) throws(CodecError) in
+                let spec = try CheckpointSpec(from: &reader)
+                guard spec.isSingleFolder == isSingleFolder else { throw .malformed }
+                return spec
+            })
     }
 }

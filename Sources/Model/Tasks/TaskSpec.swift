@@ -42,7 +42,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var software: TaskSoftware?
     /// What its large trees hold; the submitting node sets them, and they only affect where it runs.
     package var sketches: [TreeSketch] = []
-    /// The folder that its attempts pass on to each other; a task that has one also has `files`.
+    /// The folders that its attempts pass on to each other; a task that has any also has `files`.
     package var checkpoint: CheckpointSpec?
     /// What the record is to an array; `nil` for a task that has nothing to do with one.
     package var arrayRole: ArrayRole?
@@ -101,9 +101,12 @@ package struct TaskSpec: Hashable, Sendable {
         .list(77, \.retried, of: .retriedArray, max: RetriedArray.countMax),
         .optional(78, \.software, .codable),
         .list(79, \.sketches, of: .sketch, max: TreeSketch.countMax),
-        .optional(80, \.checkpoint, .codable),
+        .value(80, \.checkpoint, .checkpoint(isSingleFolder: true)) { $0?.isSingleFolder != true },
         .flag(84, \.isPreemptible),
         .optional(90, \.boxedRanks, .ranks),
+        .value(92, \.checkpoint, .checkpoint(isSingleFolder: false)) {
+            $0?.isSingleFolder != false
+        },
     ]
 
     /// The longest name of a submitter, in bytes.

@@ -1,18 +1,19 @@
-import CShims
 import FileTrees
-import Glibc
 import Model
 
-/// The checkpoint folder in a task's `/work`, with the records that a later daemon needs about it.
+/// The checkpoint folders in a task's `/work`, with the records that a later daemon needs about them.
 ///
 /// With an overlay at `/work`, every change shows in the upper folder, so that is what is watched.
 struct CheckpointFolder: Sendable {
     let work: WorkFolder
-    /// Relative to `/work`.
-    let path: TreePath
+    private let scope: CheckpointScope
     let interval: Duration
     /// Where the container has `/work`, with all links resolved.
     let mountPoint: String
+    /// The checkpoint that was restored; `nil` if none was, or if `isFromRelease3`.
+    let startTree: BlobDigest?
+    /// Whether release 0.3.0 made the container, and recorded only its settings.
+    let isFromRelease3: Bool
 
     /// Holds the records, out of the task's reach.
     var records: String { Self.records(of: work) }
@@ -26,99 +27,125 @@ struct CheckpointFolder: Sendable {
     private var rollbackFile: String { "\(records)/rollback" }
     private var cache: UploadCache { UploadCache(path: "\(records)/cache") }
 
+    private static let deskWord = "desk"
+    /// Follows the tree in `rollbackFile`, unless the folder was refused.
+    private static let mergedWord = "merged"
+
     private static func records(of work: WorkFolder) -> String { "\(work.directory)/checkpoint" }
 
-    /// Finds the folder that `record` has recorded; `nil` for a task without checkpoints.
+    /// Finds the folders that `record` has recorded; `nil` for a task without checkpoints.
     init?(in work: WorkFolder) {
-        let fields = Files.read("\(Self.records(of: work))/settings")?.split(separator: 0)
-            .map { String(decoding: $0, as: UTF8.self) }
-        guard let fields, fields.count == 3, let path = try? TreePath(fields[0]),
-            let nanoseconds = Int64(fields[1])
+        func fields(of name: String) -> [String]? {
+            Files.read("\(Self.records(of: work))/\(name)")?.split(separator: 0)
+                .map { String(decoding: $0, as: UTF8.self) }
+        }
+        guard let settings = fields(of: "settings"), settings.count == 3,
+            let nanoseconds = Int64(settings[1])
         else { return nil }
-        (self.work, self.path) = (work, path)
-        (interval, mountPoint) = (.nanoseconds(nanoseconds), fields[2])
+        let recorded = fields(of: "scope")
+        let words = recorded ?? ["-", "-", settings[0]]
+        guard words.count >= 2,
+            let scope = try? CheckpointScope(
+                folders: Array(words.dropFirst(2)), isDesk: words[0] == Self.deskWord)
+        else { return nil }
+        (self.work, self.scope) = (work, scope)
+        (interval, mountPoint) = (.nanoseconds(nanoseconds), settings[2])
+        (startTree, isFromRelease3) = (BlobDigest(words[1]), recorded == nil)
     }
 
-    /// All folders that are stored; the root stands for all of `/work`.
-    var paths: [TreePath] { [path] }
+    /// All folders that are stored, of which none lies in another; the root stands for all of `/work`.
+    var paths: [TreePath] { scope.paths }
 
-    /// Whether a path belongs to the checkpoint.
-    func contains(_ other: TreePath) -> Bool { path.contains(other) }
+    /// The folders that the user named, which may include the root.
+    var namedPaths: [TreePath] { scope.namedPaths }
+
+    /// Whether the rest of `/work` is stored beside those.
+    var isDesk: Bool { scope.isDesk }
+
+    /// Whether a path belongs to the checkpoint, unless ignore rules leave it out.
+    func contains(_ other: TreePath) -> Bool { scope.contains(other) }
 
     // MARK: Before the task runs
 
-    /// Records the folder of a container whose `/work` is complete.
+    /// Records the folders of a container whose `/work` is complete.
     static func record(_ spec: CheckpointSpec, in work: WorkFolder, mountPoint: String)
         throws(RunnerError)
     {
+        func write(_ fields: [String], as name: String) throws(RunnerError) {
+            try Files.write(
+                text: fields.joined(separator: "\0"), to: "\(records(of: work))/\(name)")
+        }
         try Files.makeDirectory(records(of: work))
-        let fields = [spec.folder, "\(spec.interval.nanoseconds)", mountPoint]
-        try Files.write(
-            Array(fields.joined(separator: "\0").utf8), to: "\(records(of: work))/settings")
+        let tree = spec.start.map { "\($0.tree.digest)" } ?? "-"
+        try write([spec.isDesk ? deskWord : "-", tree] + spec.folders, as: "scope")
+        try write([spec.folder, "\(spec.interval.nanoseconds)", mountPoint], as: "settings")
         guard let start = spec.start, let folder = CheckpointFolder(in: work),
             let survey = try? folder.survey()
         else { return }
         folder.remember(start.tree.digest, as: survey.version)
     }
 
-    /// Replaces all that is at a path by a checkpoint; no process may be using `work`.
-    ///
-    /// - Returns: Whether the inputs had files there.
-    @discardableResult
-    static func restore(
-        _ tree: BlobDigest, at path: TreePath, in work: WorkFolder, from blobs: BlobStore,
-        options: UnpackOptions, admit: (TreeProgress) throws -> Void = { _ in }
-    ) throws -> Bool {
-        let reader = try blobs.reader(of: tree)
-        let manifest = try TreeManifest(root: tree, from: reader)
-        let before = try work.view { top, _ in try FolderSurvey(of: path, in: top) }
-        var place = work.root
-        for name in Files.components(path.description) {
-            place += "/\(name)"
-            guard Files.status(place).map({ $0.st_mode & S_IFMT }) == S_IFDIR else { break }
-        }
-        Files.remove(place)
-        try LayeredUnpacker(into: work.root, options: options)
-            .add(manifest, below: path, suffix: nil, from: ReadAhead(reader), admit: admit)
-        guard try FolderSurvey(of: path, in: work.root).finding == .folder else {
-            throw FileTreeError(.damaged, "the checkpoint has no folder \(path)")
-        }
-        if !work.inputLayers.isEmpty { try hideInputs(below: "\(work.root)/\(path)") }
-        return before.hasFiles || before.finding == .notFolder
-    }
-
-    private static func hideInputs(below upperFolder: String) throws(RunnerError) {
-        let folder = open(upperFolder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-        guard folder >= 0 else { throw Files.failure("open", upperFolder) }
-        defer { close(folder) }
-        guard magpie_set_attribute(folder, "trusted.overlay.opaque", "y", 1) == 0 else {
-            throw Files.failure("hide the inputs below", upperFolder)
-        }
-    }
-
     // MARK: While and after it runs
 
-    /// Looks at all that the task has changed in the folder.
+    /// Looks at all that the task has changed in the folders.
     func survey(settingAside aside: Set<TreePath> = []) throws -> FolderSurvey {
-        try FolderSurvey(of: path, in: work.root, settingAside: aside)
+        guard scope.coversWork else {
+            return try FolderSurvey(of: paths, in: work.root, settingAside: aside)
+        }
+        return try work.withChanges {
+            try FolderSurvey(of: paths, in: work.root, settingAside: aside, rules: rules($0))
+        }
     }
 
-    /// Packs the folder, and reads only the files that have changed since it was last packed.
+    /// Packs the folders, and reads only the files that have changed since they were last packed.
     ///
-    /// - Throws: `CheckpointFailure` if there is no such folder, or it has no files.
+    /// The options' filter narrows what is packed; it is asked once about each entry.
+    ///
+    /// - Throws: `CheckpointFailure` if a path is no folder, or none has files.
     func pack(into writer: TreeWriter, options: PackOptions) throws -> FileTree {
-        if work.mountPoints.contains(where: { $0.contains(path) }) {
+        let whole = scope.wholePaths
+        if work.mountPoints.contains(where: { whole.contains(where: $0.contains) }) {
             throw CheckpointFailure(.mounted)
         }
         var options = options
-        (options.selection, options.cache) = (.below(path), cache)
+        (options.selection, options.cache) = (scope.selection, cache)
         options.presentBlobs = Set(try cache.blobs().filter(writer.contains))
-        return try work.view { top, _ in
-            let survey = try FolderSurvey(of: path, in: top)
+        return try work.view { top, changes in
+            let survey = try FolderSurvey(of: whole, in: top)
             if survey.finding == .notFolder { throw CheckpointFailure(.notFolder) }
-            guard survey.hasFiles else { throw CheckpointFailure(.empty) }
+            guard scope.coversWork || survey.hasFiles else { throw CheckpointFailure(.empty) }
+            if scope.coversWork { try select(changes, in: top, &options) }
             return try work.pack(top, into: writer, options)
         }
+    }
+
+    /// Has the options pack the changes that the ignore rules keep, with marks for the rest.
+    private func select(_ changes: PackSelection, in top: String, _ options: inout PackOptions)
+        throws
+    {
+        (options.selection, options.wholePaths) = (changes, scope.wholePaths)
+        let (first, second) = (try rules(changes), try rules(changes))
+        var trial = options
+        trial.filter = first.decide
+        var hasFiles = false
+        try TreePacker.forEachFile(of: [PackSource(path: top)], options: work.confined(trial)) {
+            _ in
+            hasFiles = true
+        }
+        options.marks = CheckpointMarks(
+            deleted: try DeletedInputs(in: top, changes: changes).paths, ignored: first.ignored)
+        guard hasFiles || !options.marks.deleted.isEmpty else {
+            let detail = options.marks.ignoredText.map { "ignore rules leave out \($0)" }
+            throw CheckpointFailure(.empty, detail: detail ?? "no file has changed")
+        }
+        options.filter = { [other = options.filter] path, status in
+            let own = second.decide(path, status)
+            return own == .skip ? own : max(own, other?(path, status) ?? .include)
+        }
+    }
+
+    private func rules(_ changes: PackSelection) throws -> WorkRules {
+        try WorkRules(in: work.root, changes: changes, wholePaths: scope.wholePaths)
     }
 
     /// Whether the folder was in this version when it gave that tree.
@@ -147,15 +174,24 @@ struct CheckpointFolder: Sendable {
 
     func recordStop() { try? Files.write([], to: stopMark) }
 
-    /// Has `rollBack` put a checkpoint in the place of the folder, which may be half-written.
-    func planRollback(to tree: BlobDigest) { try? Files.write(text: "\(tree)", to: rollbackFile) }
+    /// Has `rollBack` put a checkpoint in the place of the folders.
+    ///
+    /// - Parameters:
+    ///   - tree: The checkpoint.
+    ///   - isRefusal: Whether the folders may be half-written; otherwise the tree is that of all ranks.
+    ///     A refusal replaces only named folders, and with `.` nothing, since that would undo all outputs.
+    func planRollback(to tree: BlobDigest, isRefusal: Bool = true) {
+        try? Files.write(text: "\(tree)\(isRefusal ? "" : " \(Self.mergedWord)")", to: rollbackFile)
+    }
 
-    /// Keeps a half-written folder out of the outputs, if this node still has the last checkpoint.
+    /// Performs the rollback that was planned, if this node still has that checkpoint.
     func rollBack(from blobs: BlobStore) throws {
-        guard let tree = Files.text(rollbackFile).flatMap({ BlobDigest($0) }),
+        guard let words = Files.text(rollbackFile)?.split(separator: " ").map(String.init),
+            let tree = words.first.flatMap({ BlobDigest($0) }),
+            let part = words.last == Self.mergedWord ? scope : scope.refusedPart,
             let hold = try? blobs.reader(of: tree)
         else { return }
-        try Self.restore(tree, at: path, in: work, from: blobs, options: UnpackOptions())
+        try CheckpointUnpacker(part, into: work).unpack(tree, from: blobs)
         withExtendedLifetime(hold) { Files.remove(rollbackFile) }
     }
 }

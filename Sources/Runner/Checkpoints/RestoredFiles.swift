@@ -17,13 +17,13 @@ struct RestoredFiles {
         stamps = Set(bytes.split(separator: 0).map(Array.init))
     }
 
-    /// Notes all that is in a folder which was just restored.
-    static func record(_ folder: TreePath, in work: WorkFolder) throws {
+    /// Notes all that is in the folders which were just restored.
+    static func record(_ scope: CheckpointScope, in work: WorkFolder) throws {
         var bytes: [UInt8] = []
         var options = PackOptions()
-        (options.selection, options.isUntrusted) = (.below(folder), true)
+        (options.selection, options.isUntrusted) = (scope.selection, true)
         options.filter = { path, status in
-            if folder.contains(path) { bytes += stamp(path, status) + [0] }
+            if scope.contains(path) { bytes += stamp(path, status) + [0] }
             return .include
         }
         _ = try TreePacker.measure([PackSource(path: work.root)], options: options)

@@ -7,6 +7,8 @@ struct ImportUnpacker {
     private let layers: LayeredUnpacker
     private var omittedMemberCount = 0
     private var overwritten: String?
+    /// What ignore rules have kept out of a parent's checkpoint.
+    private var ignored: String?
 
     /// How much of a task's ID names it, as in the client's tables.
     private static let shortIDLength = 12
@@ -27,15 +29,26 @@ struct ImportUnpacker {
         let path = try TreePath(imported.path)
         let shortID = String(imported.parent.description.suffix(Self.shortIDLength))
         var hasMatch = path.isRoot
-        let folder = try imported.checkpoint.map { try TreePath($0.folder) }
-        if let tree = imported.checkpoint?.tree,
-            try add(OutputPart(tree: tree), below: path, suffix: ".task-\(shortID)", admit: admit)
-        {
-            hasMatch = true
+        let folders = try (imported.checkpoint?.folders ?? []).map { try TreePath($0) }
+        if let tree = imported.checkpoint?.tree {
+            for folder in folders {
+                let isFound = try add(
+                    OutputPart(tree: tree), below: folder.contains(path) ? path : folder,
+                    omitting: folder.isRoot ? [CheckpointMarks.folder] : [],
+                    suffix: ".task-\(shortID)", admit: admit)
+                hasMatch = hasMatch || isFound
+            }
+            if folders == [.root], ignored == nil {
+                let reader = try blobs.reader(of: tree)
+                ignored = try CheckpointMarks(
+                    in: TreeManifest(root: tree, from: reader), from: reader
+                )
+                .ignoredText
+            }
         }
         for part in imported.parts {
             let suffix = ".task-" + (part.firstIndex.map { "\($0)" } ?? shortID)
-            if try add(part, below: path, omitting: folder, suffix: suffix, admit: admit) {
+            if try add(part, below: path, omitting: folders, suffix: suffix, admit: admit) {
                 hasMatch = true
             }
         }
@@ -64,6 +77,7 @@ struct ImportUnpacker {
             omittedMemberCount == 0
                 ? nil : "the parent is a retry that left out \(omittedMemberCount) of the members",
             overwritten.map { "members of one chunk had overwritten \($0)" },
+            ignored.map { "the parent's checkpoint lacks the ignored \($0)" },
             layers.renamed.text.map { "files had the same name, and were kept as \($0)" },
             Self.clause(displaced: layers.displaced),
             layers.excluded.text.map { "a retry replaced its failed chunk's \($0)" },
@@ -83,7 +97,7 @@ struct ImportUnpacker {
     }
 
     private func add(
-        _ part: OutputPart, below path: TreePath, omitting omitted: TreePath? = nil,
+        _ part: OutputPart, below path: TreePath, omitting omitted: [TreePath] = [],
         suffix: String?,
         admit: (TreeProgress) throws -> Void
     ) throws -> Bool {

@@ -78,7 +78,7 @@ struct InputLayers {
         name.list(imports) { writer, imported in
             imported.parent.encode(into: &writer)
             writer.list([imported.path, imported.overwritten ?? ""]) { $0.string($1) }
-            writer.list(imported.checkpoint.map { [$0.folder, $0.tree.hex] } ?? []) {
+            writer.list(imported.checkpoint.map { $0.folders + [$0.tree.hex] } ?? []) {
                 $0.string($1)
             }
             writer.varint(UInt64(imported.omittedMemberCount))

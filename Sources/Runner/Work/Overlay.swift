@@ -15,6 +15,11 @@ final class Overlay: Sendable {
         try self.init(layers: layers, writable: [:])
     }
 
+    /// Lets changes to the layers go into `upper`; `work` is an empty folder beside it, for one use.
+    convenience init(layers: [String], upper: String, work: String) throws(RunnerError) {
+        try self.init(layers: layers, writable: ["upperdir": upper, "workdir": work])
+    }
+
     private init(layers: [String], writable: [String: String]) throws(RunnerError) {
         var opened: [Int32] = []
         defer { for folder in opened { close(folder) } }
@@ -48,8 +53,7 @@ final class Overlay: Sendable {
         }
         let (lower, upper) = ("\(folder)/lower", "\(folder)/upper")
         func isRenamed() throws -> Bool {
-            let writable = ["upperdir": upper, "workdir": "\(folder)/work"]
-            return try Overlay(layers: [lower], writable: writable).read {
+            try Overlay(layers: [lower], upper: upper, work: "\(folder)/work").read {
                 rename("\($0)/old", "\($0)/new") == 0
             }
         }

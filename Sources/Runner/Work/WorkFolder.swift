@@ -59,7 +59,7 @@ struct WorkFolder: Sendable {
         try Files.write(Array(layers.map { $0 + "\0" }.joined().utf8), to: layersFile)
     }
 
-    /// Makes the working directory, the checkpoint folder and the parents of mount points, and records them.
+    /// Makes the working directory, the checkpoint folders and the parents of mount points, and records them.
     ///
     /// The runtime would make those folders too, but for root instead of the task's user.
     func finish(_ plan: ContainerPlan) throws(RunnerError) {
@@ -67,11 +67,9 @@ struct WorkFolder: Sendable {
             .compactMap(plan.pathInWork)
         let start = plan.spec.workingDirectory.flatMap(plan.tree.resolve).flatMap(plan.pathInWork)
         let user = plan.account.user
-        // The inputs have no say in a checkpoint that was restored.
-        let checkpoint = plan.spec.checkpoint.flatMap {
-            $0.start == nil ? Files.components($0.folder) : nil
-        }
-        for names in mountPoints.map({ Array($0.dropLast()) }) + [start ?? [], checkpoint ?? []] {
+        let checkpoints = (plan.spec.checkpoint?.folders ?? [])
+            .filter { $0 != CheckpointSpec.wholeWork }.map { Files.components($0) }
+        for names in mountPoints.map({ Array($0.dropLast()) }) + [start ?? []] + checkpoints {
             // No link is followed. The runtime reports whatever cannot be made.
             var made: [(path: String, input: stat)] = []
             for depth in names.indices {
@@ -89,9 +87,7 @@ struct WorkFolder: Sendable {
                 utimensat(AT_FDCWD, path, [input.st_atim, input.st_mtim], 0)
             }
         }
-        if let spec = plan.spec.checkpoint, plan.spec.owningTask == nil,
-            let target = plan.work?.target
-        {
+        if let spec = plan.spec.checkpoint, let target = plan.work?.target {
             try CheckpointFolder.record(spec, in: self, mountPoint: Files.path(target))
         }
         let record = mountPoints.map { $0.joined(separator: "/") + "\0" }.joined()
@@ -131,36 +127,65 @@ struct WorkFolder: Sendable {
 
     /// Gives `body` a path that shows the files as the task sees them, and the selection of its changes.
     func view<Value>(_ body: (String, PackSelection) throws -> Value) throws -> Value {
+        try withChanges { changes in
+            guard case .overlaid = changes else { return try body(root, changes) }
+            return try use(Overlay(layers: [root] + lowerLayers())) { try body($0, changes) }
+        }
+    }
+
+    /// Gives `body` what tells the task's changes in `root` from its inputs.
+    func withChanges<Value>(_ body: (PackSelection) throws -> Value) throws -> Value {
+        let lower = try lowerLayers()
+        guard !lower.isEmpty else { return try body(.changed(baseline: baseline)) }
+        return try Overlay(layers: lower).read { try body(.overlaid(inputs: $0, upper: root)) }
+    }
+
+    /// Gives `body` a path at which it changes the files as the task would; no task may be using them.
+    func edit<Value>(_ body: (String) throws -> Value) throws -> Value {
+        let lower = try lowerLayers()
+        guard !lower.isEmpty else { return try body(root) }
+        let scratch = "\(directory)/edit"
+        Files.remove(scratch)
+        try Files.makeDirectory(scratch)
+        defer { Files.remove(scratch) }
+        return try use(Overlay(layers: lower, upper: root, work: scratch), body)
+    }
+
+    /// A folder that was kept may have outlived the boot, and with it the inputs.
+    private func lowerLayers() throws(RunnerError) -> [String] {
         let layers = inputLayers
-        guard !layers.isEmpty else { return try body(root, .changed(baseline: baseline)) }
-        // A folder that was kept may have outlived the boot, and with it the inputs.
-        let lower = layers.allSatisfy(Files.exists) ? layers : [usesFolder + "/none"]
-        try Files.makeDirectory(lower[0])
-        return try Overlay(layers: lower).read { inputs in
-            try Overlay(layers: [root] + lower).read { merged in
-                do {
-                    return try body(merged, .overlaid(inputs: inputs, upper: root))
-                } catch let error as FileTreeError {
-                    throw FileTreeError(error.code, "\(error)".replacing(merged, with: root))
-                }
-            }
+        guard !layers.allSatisfy(Files.exists) else { return layers }
+        try Files.makeDirectory(usesFolder + "/none")
+        return [usesFolder + "/none"]
+    }
+
+    private func use<Value>(_ overlay: Overlay, _ body: (String) throws -> Value) throws -> Value {
+        do {
+            return try overlay.read(body)
+        } catch let error as FileTreeError {
+            throw FileTreeError(error.code, "\(error)".replacing(overlay.path, with: root))
         }
     }
 
     /// Packs what the options select of a `view`, without the mount points.
     func pack(_ folder: String, into writer: TreeWriter, _ options: PackOptions) throws -> FileTree
     {
+        try TreePacker.pack([PackSource(path: folder)], into: writer, options: confined(options))
+            .tree
+    }
+
+    /// The options for a walk of a `view`, which follows no link and leaves out the mount points.
+    func confined(_ options: PackOptions) -> PackOptions {
         var options = options
         options.isUntrusted = true
         let mountPoints = self.mountPoints
-        if !mountPoints.isEmpty {
-            options.filter = { [other = options.filter] path, status in
-                if mountPoints.contains(path) { return .skip }
-                let isParent = status.kind == .folder && mountPoints.contains(where: path.contains)
-                return isParent ? .descend : other?(path, status) ?? .include
-            }
+        guard !mountPoints.isEmpty else { return options }
+        options.filter = { [other = options.filter] path, status in
+            if mountPoints.contains(path) { return .skip }
+            let isParent = status.kind == .folder && mountPoints.contains(where: path.contains)
+            return max(isParent ? .descend : .include, other?(path, status) ?? .include)
         }
-        return try TreePacker.pack([PackSource(path: folder)], into: writer, options: options).tree
+        return options
     }
 
     /// Where something is mounted below `/work`.

@@ -90,15 +90,14 @@ final class WorkInputs: Sendable {
             } else {
                 notice = try copy(files, into: folder, options: options, quotaBytes: quotaBytes)
             }
-            if let spec = plan.spec.checkpoint,
-                try restore(spec, in: folder, options: options, quotaBytes: quotaBytes)
-            {
-                let replaced =
-                    "the checkpoint replaced \(FileTreeError.quoted(spec.folder)) of the inputs"
-                notice = notice.map { "\($0); \(replaced)" } ?? replaced
-            }
-            if let spec = plan.spec.checkpoint, spec.start != nil, plan.spec.owningTask != nil {
-                try RestoredFiles.record(TreePath(spec.folder), in: folder)
+            if let spec = plan.spec.checkpoint, let tree = spec.start?.tree.digest {
+                let scope = try CheckpointScope(spec)
+                try write(quotaBytes: quotaBytes, options) { admit in
+                    let clauses = try CheckpointUnpacker(scope, into: folder, options: options)
+                        .restore(tree, from: blobs, admit: admit)
+                    for clause in clauses { notice = notice.map { "\($0); \(clause)" } ?? clause }
+                }
+                if plan.spec.owningTask != nil { try RestoredFiles.record(scope, in: folder) }
             }
             if let notice { try Files.write(Array(notice.utf8), to: folder.inputNoticeFile) }
             return software
@@ -156,20 +155,6 @@ final class WorkInputs: Sendable {
             notice = ImportUnpacker.notice([try merged.finish()])
         }
         return notice
-    }
-
-    /// Puts the checkpoint to start from above the inputs; returns whether it has replaced any.
-    private func restore(
-        _ spec: CheckpointSpec, in folder: WorkFolder, options: UnpackOptions, quotaBytes: UInt64?
-    ) throws -> Bool {
-        let path = try TreePath(spec.folder)
-        guard let tree = spec.start?.tree.digest else { return false }
-        var hasReplaced = false
-        try write(quotaBytes: quotaBytes, options) { admit in
-            hasReplaced = try CheckpointFolder.restore(
-                tree, at: path, in: folder, from: blobs, options: options, admit: admit)
-        }
-        return hasReplaced
     }
 
     /// Runs an unpacking in its turn, if the disk has room for it.

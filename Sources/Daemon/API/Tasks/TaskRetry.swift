@@ -53,7 +53,8 @@ struct TaskRetry: Sendable {
     /// `results` are those of an array's chunks.
     mutating func resume(_ task: TaskStatus, _ results: ChunkResults, isFresh: Bool) {
         guard let original = task.spec.checkpoint else { return }
-        spec.checkpoint = CheckpointSpec(folder: original.folder, interval: original.interval)
+        spec.checkpoint?.start = nil
+        spec.checkpoint?.memberStarts = []
         guard !isFresh else { return }
         guard let array = task.spec.array, let members = spec.array?.indices else {
             spec.checkpoint?.start = task.checkpoint

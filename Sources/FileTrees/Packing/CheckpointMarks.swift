@@ -1,0 +1,67 @@
+/// What a checkpoint of all of `/work` says besides its files: which inputs are gone, and what it lacks.
+///
+/// Each path is an empty file below `.magpie/deleted` or `.magpie/ignored`, so that the checkpoints of
+/// several ranks are merged like any trees.
+package struct CheckpointMarks: Hashable, Sendable {
+    /// The topmost of the inputs that the task has removed, in order.
+    package var deleted: [TreePath]
+    /// The first of the task's files and folders that ignore rules have left out, in order.
+    package var ignored: [TreePath]
+
+    /// Holds the marks, and nothing else of such a checkpoint.
+    package static let folder = TreePath(unchecked: Array(".magpie".utf8))
+
+    private static let deletedFolder = folder.appending(ArraySlice("deleted".utf8))
+    private static let ignoredFolder = folder.appending(ArraySlice("ignored".utf8))
+
+    /// Describes marks.
+    package init(deleted: [TreePath] = [], ignored: [TreePath] = []) {
+        (self.deleted, self.ignored) = (deleted, ignored)
+    }
+
+    /// Reads those of a tree.
+    package init(in manifest: TreeManifest, from source: some BlobSource) throws {
+        self.init()
+        try manifest.forEachEntry(from: source) { entry in
+            func marked(below top: TreePath) -> TreePath? {
+                guard entry.kind == .file, top.contains(entry.path) else { return nil }
+                return TreePath(valid: Array(entry.path.bytes.dropFirst(top.bytes.count + 1)))
+            }
+            if let path = marked(below: Self.deletedFolder) { deleted.append(path) }
+            if let path = marked(below: Self.ignoredFolder) { ignored.append(path) }
+        }
+    }
+
+    /// Whether an entry is the folder of marks; one that a task has made has a time.
+    package static func begin(at entry: TreeEntry) -> Bool {
+        entry.path == folder && entry.kind == .folder && entry.modifiedNanoseconds == 0
+    }
+
+    /// Such as `'build' and 2 more`; `nil` when nothing was left out.
+    package var ignoredText: String? {
+        ignored.reduce(into: PathTally()) { $0.add($1) }.text
+    }
+
+    /// The files with the folders above them, in order; they are the same on every node.
+    func entries() throws(FileTreeError) -> [TreeEntry] {
+        let files =
+            deleted.map { Self.deletedFolder.appending($0.bytes[...]) }
+            + ignored.map { Self.ignoredFolder.appending($0.bytes[...]) }
+        var entries: [TreeEntry] = []
+        for file in files {
+            guard TreePath.isValid(file.bytes) else {
+                throw FileTreeError(.limit, "a deleted or ignored path is too long or too deep")
+            }
+            let (previous, start) = (entries.last?.path ?? .root, entries.count)
+            var parent = file.parent
+            while !parent.contains(previous) {
+                entries.insert(
+                    TreeEntry(path: parent, kind: .folder, mode: 0o755, modifiedNanoseconds: 0),
+                    at: start)
+                parent = parent.parent
+            }
+            entries.append(TreeEntry(path: file, kind: .file, mode: 0o644, modifiedNanoseconds: 0))
+        }
+        return entries
+    }
+}

@@ -1,0 +1,91 @@
+import Glibc
+
+/// Finds the inputs that a task has removed from its folder; it reads no file and follows no link.
+package struct DeletedInputs {
+    /// The topmost of them, in order; an input that something else has replaced is not among them.
+    package private(set) var paths: [TreePath] = []
+
+    /// How many there may be.
+    package static let countMax = 262_144
+
+    private let countMax: Int
+
+    /// Compares the files as the task sees them at `top` with the inputs that `changes` names.
+    ///
+    /// - Throws: `FileTreeError` if a folder cannot be read, or there are more than `countMax`.
+    package init(in top: String, changes: PackSelection, countMax: Int = DeletedInputs.countMax)
+        throws(FileTreeError)
+    {
+        self.countMax = countMax
+        let folder = try OutputFolder.destination(top).file
+        switch changes {
+        case .changed(let baseline): try compare(folder, with: StampReader(path: baseline))
+        case .overlaid(let inputs, let upper):
+            try compare(
+                folder, at: .root, with: OutputFolder.destination(inputs).file,
+                upper: OutputFolder.destination(upper).file)
+        case .all, .matching, .below: break
+        }
+        paths.sort()
+    }
+
+    private mutating func compare(_ top: OpenFile, with baseline: StampReader) throws(FileTreeError)
+    {
+        var folders = [(path: TreePath.root, file: top)]
+        while let input = baseline.next() {
+            while !folders[folders.count - 1].path.contains(input.path) { folders.removeLast() }
+            let (parent, name) = (folders[folders.count - 1], FileName(input.path.name))
+            // What was below a folder that is gone needs no mention.
+            guard parent.path == input.path.parent else { continue }
+            guard parent.file.status(of: name) != nil else {
+                guard errno == ENOENT else { throw .system("read", "\(input.path)") }
+                try add(input.path)
+                continue
+            }
+            if input.status.kind == .folder, let inner = parent.file.enterFolder(name) {
+                folders.append((input.path, inner))
+            }
+        }
+    }
+
+    /// Only what `upper` names can differ, unless that is `nil` because a folder was renamed.
+    private mutating func compare(
+        _ folder: OpenFile, at path: TreePath, with inputs: OpenFile, upper: OpenFile?
+    ) throws(FileTreeError) {
+        var (before, now) = (try Self.names(in: inputs, path), try Self.names(in: folder, path))
+        var present = now.next()
+        while let name = before.next() {
+            while present?.lexicographicallyPrecedes(name) == true { present = now.next() }
+            guard present == name else {
+                try add(path.appending(name))
+                continue
+            }
+            let changed = upper?.openFolder(FileName(name))
+            guard upper == nil || changed != nil, let old = inputs.openFolder(FileName(name)),
+                let new = folder.openFolder(FileName(name))
+            else { continue }
+            try compare(
+                new, at: path.appending(name), with: old,
+                upper: changed?.has(OverlayChanges.redirect) == false ? changed : nil)
+        }
+    }
+
+    private static func names(in folder: OpenFile, _ path: TreePath) throws(FileTreeError)
+        -> FolderListing
+    {
+        guard let listing = FolderListing(folder, countMax: Int(TreeLimits.entryCountMax)) else {
+            throw .system("read", "\(path)")
+        }
+        guard listing.count <= TreeLimits.entryCountMax else {
+            throw .tooManyEntries(max: TreeLimits.entryCountMax, at: "\(path)")
+        }
+        return listing
+    }
+
+    private mutating func add(_ path: TreePath) throws(FileTreeError) {
+        guard paths.count < countMax else {
+            throw FileTreeError(.limit, "more than \(countMax) inputs were deleted one by one")
+        }
+        paths.append(path)
+    }
+}
