@@ -41,7 +41,7 @@ export function taskView(route) {
           ranksPanel(task),
           isWaiting(task) && whyPanel(task),
           task.array ? failedMembers(task, route) : output(),
-          attemptsPanel(task), parentsPanel(task)),
+          checkpointsPanel(task), attemptsPanel(task), parentsPanel(task)),
         panel("Details", null, details(task))),
     ];
   });
@@ -69,6 +69,7 @@ function explanations(task) {
     array?.stop_reason && array.stop_reason !== task.reason && callout("warn", capitalize(array.stop_reason)),
     task.checkpoint_warning &&
       callout("warn", h("strong", "Checkpoint not stored: "), task.checkpoint_warning.message),
+    task.checkpoint_remark && callout("warn", capitalize(task.checkpoint_remark.message)),
   ];
 }
 
@@ -119,6 +120,42 @@ function ranksPanel(task) {
   ], ranks, ({ rank }) => String(rank)));
 }
 
+/**
+ * What is kept and what was set aside, with the command that resumes from each.
+ * @param {Task} task
+ */
+function checkpointsPanel(task) {
+  const id = shortID(task.id);
+  /** @type {[string, Checkpoint | undefined][]} */
+  const kept = [["Newest", task.checkpoint], ["Previous", task.previous_checkpoint]];
+  for (const folder of task.set_aside ?? []) kept.push(["Set aside", folder]);
+  const rows = kept.flatMap(([role, each]) => (each?.name ? [{ role, ...each }] : []));
+  const canRetry = !task.member || (hasEnded(task) && task.state !== "complete");
+  const command = (/** @type {Checkpoint} */ { name }) => (canRetry
+    ? `client retry --from ${name} ${id}${hasEnded(task) ? "" : ` && client cancel ${id}`}`
+    : `client cp --from ${name} ${id}: checkpoint-${name}/`);
+  return rows.length > 0 && panel("Checkpoints", null, table([
+    ["Kept as", "short", ({ role }) => role],
+    ["Stored", "short wide muted", ({ time }) => when(time)],
+    ["Size", "short wider", ({ files }) => bytes(files.size_bytes)],
+    [canRetry ? "Resume with" : "Copy with", "wrap", (row) =>
+      [h("span.mono", command(row)), row.message && h("div.muted", capitalize(row.message))]],
+  ], rows, ({ role, name, time }) => `${role} ${name} ${time}`));
+}
+
+/**
+ * What an attempt before the task's last one has stored; only the checkpoint folders have passed on.
+ * @param {Task} task
+ * @param {Attempt} attempt
+ */
+function leftFiles(task, { attempt, outputs = [] }) {
+  const trees = outputs.flatMap(({ files }) => files ?? []);
+  const size = trees.reduce((sum, { size_bytes: own }) => sum + own, 0);
+  const isLast = hasEnded(task) && attempt === task.attempts.at(-1)?.attempt;
+  return task.checkpoint && trees.length > 0 && !isLast && h("div.muted", `left ${bytes(size)} of files: `,
+    h("span.mono", `client cp --attempt ${attempt} ${shortID(task.id)}: attempt-${attempt}/`));
+}
+
 /** @param {Task} task */
 function attemptsPanel(task) {
   const { attempts } = task;
@@ -138,6 +175,7 @@ function attemptsPanel(task) {
       attempt.preempted_for
         ? ["preempted for ", taskLink(attempt.preempted_for)]
         : [attempt.exit_code !== null && `exit ${attempt.exit_code}`, attempt.reason].filter(Boolean).join(": "),
+      leftFiles(task, attempt),
     ]],
   ], attempts.slice(-ROWS_MAX).reverse(), (attempt) => attempt.token));
 }
@@ -181,12 +219,13 @@ function newestCheckpoint(task) {
   const { checkpoint, spec } = task;
   if (!spec?.checkpoint) return null;
   const every = spec.checkpoint_every_seconds;
+  const folders = [spec.checkpoint, ...(spec.more_checkpoints ?? [])].map((folder) => `${folder}/`).join(" ");
   const none = !task.array && (hasEnded(task) ? "none was stored" : "none yet");
   return [
     checkpoint
       ? [when(checkpoint.time), `, ${bytes(checkpoint.files.size_bytes)}`, checkpoint.final && ", at an attempt's end"]
       : none,
-    h("div.muted", h("span.mono", `${spec.checkpoint}/`), every && `, every ${duration(every * 1000)}`),
+    h("div.muted", h("span.mono", folders), every && `, every ${duration(every * 1000)}`),
   ];
 }
 

@@ -45,11 +45,16 @@ type Attempt = {
   attempt: number; token: string; node: string; state: string; reason: string;
   exit_code: number | null; claimed: string | null; started: string | null; ended: string | null;
   began?: { checkpoint?: string; message?: string }; preempted_for?: string; abandoned?: boolean;
+  outputs?: NonNullable<Task["outputs"]>[];
+};
+type Checkpoint = {
+  time: string; final: boolean; files: { size_bytes: number }; name?: string; folders?: string[]; message?: string;
 };
 type Spec = {
   cpus?: number; memory?: number; gpus?: number; image?: string; resources?: string[]; constraints?: string[];
   timeout_seconds?: number; unnamed_limits?: string[];
-  checkpoint?: string; checkpoint_every_seconds?: number; preemptible?: boolean; launcher?: boolean;
+  checkpoint?: string; more_checkpoints?: string[]; checkpoint_every_seconds?: number;
+  preemptible?: boolean; launcher?: boolean;
 };
 type Rank = {
   rank: number; state: string; reason: string; node?: string; exit_code?: number; outputs?: Task["outputs"];
@@ -62,8 +67,8 @@ type Task = {
   attempts: Attempt[]; spec: Spec | null; usage: { cpu_seconds: number; memory_peak: number } | null;
   waits_for: string | null; waiting?: { reason: string; remedy?: string | null; seconds_left?: number | null };
   outputs?: { files?: { digest?: string; size_bytes: number; entries: number }; error?: string; lost?: boolean };
-  checkpoint?: { time: string; final: boolean; files: { size_bytes: number } };
-  checkpoint_warning?: { message: string };
+  checkpoint?: Checkpoint; previous_checkpoint?: Checkpoint; set_aside?: Checkpoint[];
+  checkpoint_warning?: { message: string }; checkpoint_remark?: { message: string };
   array?: { members: number; chunks: number; counts: Counts; failed_indices?: string; stop_reason?: string };
   ranks?: Rank[];
   member?: { array: string; index: number; entry?: string };

@@ -44,10 +44,18 @@ import Testing
         task.checkpoint = CheckpointView(folder: "f", files: files, time: "t", final: true)
         task.checkpoint?.ageSeconds = 1
         task.checkpointWarning = CheckpointWarningView(cause: "c", message: "m")
+        (task.previousCheckpoint, task.setAside) = (task.checkpoint, [])
+        task.checkpointRemark = task.checkpointWarning
+        task.checkpoint?.name = "n"
+        task.checkpoint?.folders = []
+        task.checkpoint?.token = "t"
+        task.checkpoint?.cause = "c"
+        task.checkpoint?.message = "m"
         task.ranks = []
         #expect(try keys(task) == schema("Task"))
         #expect(try keys(task.checkpoint) == schema("Checkpoint"))
         #expect(try keys(task.checkpointWarning) == schema("CheckpointWarning"))
+        #expect(try keys(task.checkpointRemark) == schema("CheckpointRemark"))
         #expect(try keys(task.waiting) == schema("Wait"))
         #expect(
             try keys(RecoveryView(generation: 2, secondsLeft: 1, deadNodes: []))
@@ -57,6 +65,8 @@ import Testing
             started: nil, ended: nil, reason: "")
         attempt.began = AttemptStartView(checkpoint: "t", caveat: "c", message: "m")
         (attempt.preemptedFor, attempt.abandoned) = ("t", true)
+        attempt.began?.unchanged = true
+        attempt.outputs = []
         #expect(try keys(attempt.began) == schema("AttemptStart"))
         #expect(try keys(attempt) == schema("Attempt"))
         var node = NodeView(

@@ -83,7 +83,7 @@ import Testing
         POST /v1/tasks/cancel %
         % | {"names":["z"],"labels":null} {"submitter":""} {"labels":[<1024,"z">]} | {} {"names":[]} {"names":[<1025,"z">]} {"submitter":"<257*z>"}
         POST /v1/tasks/{id}/retry %
-        % | {} {"ack":null} {"fresh":true} | {"x":1} {"fresh":1}
+        % | {} {"ack":null} {"fresh":true} {"from":"a"} | {"x":1} {"fresh":1} {"from":1}
         POST /v1/tasks/{id}/signal {"signal":%}
         % | 1 64 | 0 65 "1" null
         POST /v1/tasks/{id}/exec {"command":%}

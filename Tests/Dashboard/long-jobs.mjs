@@ -71,6 +71,9 @@ async function showsCheckpoints(page, { api, submit, reaches }) {
     await page.shows("[aria-label=Attempts] tbody",
       /^2 running .* began at the checkpoint of [\d: -]+ 1 preempted .* began without a checkpoint/);
     await page.shows("[aria-label=Attempts] tbody", `preempted for ${urgent.slice(-8)}`);
+    const retry = `client retry --from [0-9a-f]{8} ${id.slice(-8)} && client cancel ${id.slice(-8)}`;
+    await page.shows("[aria-label=Checkpoints] tbody", new RegExp(`^Newest .* ${retry}`));
+    await page.shows("[aria-label=Attempts] tbody", `client cp --attempt 1 ${id.slice(-8)}: attempt-1/`);
     await isSound(page);
     await page.go("timeline");
     await page.shows(".legend", "1 preempted");

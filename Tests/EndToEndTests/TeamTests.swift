@@ -120,6 +120,10 @@ struct TeamTests {
         #expect(try await alice.output("client cp \(id):ckpt/n -") == "secret")
         try await alice.output("client wait $(client retry \(id))")
         try await bob.expectRefusal("client cp \(id):ckpt/n -", "belongs to \(alice.id)")
+        try await bob.expectRefusal("client cp --attempt 1 \(id): .", "belongs to \(alice.id)")
+        #expect(try await alice.output("client cp --attempt 1 \(id):ckpt/n -") == "secret")
+        let resume = "client status \(id) | sed -n 's/^  Resume: *//p'"
+        try await alice.output("client wait $(eval \"$(\(resume))\")")
         #expect(try await !bob.output("client status \(id) -o json").contains("sha256:"))
     }
 

@@ -20,6 +20,8 @@ final class ArrayDownload: @unchecked Sendable {
     var replacements: [BlobDigest: [BlobDigest]] = [:]
     /// Whether each chunk stands for a rank.
     var isOfRanks = false
+    /// What is left out of some chunks, by their numbers.
+    var omissions: [Int: PathOmission] = [:]
     /// Whether the files are final, and no snapshots.
     var hasEnded = true
 
@@ -140,7 +142,8 @@ final class ArrayDownload: @unchecked Sendable {
         if !unmatched.isEmpty {
             unmatched = try DownloadGlobs(unmatched).unmatched(in: manifest, from: source)
         }
-        let selection = try FileSelection(request, in: manifest, from: source)
+        let selection = try FileSelection(
+            request, in: manifest, from: source, omitting: omissions[chunk.number] ?? .init())
         if selection.omitsGit { local.noteOmittedGit() }
         guard selection.entryCount > 0 else { return }
         var options = local.options(for: selection, into: destination, hasEnded: hasEnded)

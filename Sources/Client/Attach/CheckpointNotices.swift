@@ -1,7 +1,7 @@
 import ControlAPI
 import Synchronization
 
-/// Tells the user of an attached run when a checkpoint is not stored, and where later attempts begin.
+/// Tells the user of an attached run what goes wrong with checkpoints, and where later attempts begin.
 final class CheckpointNotices: Sendable {
     private let told = Mutex<Set<String>>([])
 
@@ -21,6 +21,14 @@ final class CheckpointNotices: Sendable {
         }
         if let warning = task.checkpointWarning {
             news.append(("\(task.attempt) \(warning.cause)", CheckpointText.warning(warning)))
+        }
+        if let remark = task.checkpointRemark { news.append((remark.cause, remark.message)) }
+        for folder in (task.setAside ?? []).reversed() {
+            guard let name = folder.name, let cause = folder.message else { continue }
+            let line =
+                "set the checkpoint of \(ClockZone.local.text(folder.time)) aside as \(name): "
+                + "\(cause); to resume from it or copy it, see: client status \(task.id)"
+            news.append(("aside \(name)", line))
         }
         return told.withLock { told in
             let lines = news.filter { !told.contains($0.key) }.map(\.line)

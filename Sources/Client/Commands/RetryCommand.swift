@@ -13,26 +13,42 @@ struct RetryCommand: AsyncParsableCommand {
             if the task never started.
 
             A task with --checkpoint resumes from its newest checkpoint, and so does each member \
-            of an array.
+            of an array. --from chooses the checkpoint before it, or a folder that was set aside. \
+            With --from, a single task may also be complete or still open; the retry then waits \
+            for its end.
 
-            Example:
+            Examples:
               client wait "$(client retry 3f9a)"
+              client retry --from 5c01d2e7 3f9a && client cancel 3f9a
             """)
 
     @OptionGroup var common: CommonOptions
     @Option(help: .ack) var ack: String?
     @Flag(help: "Start over, without the checkpoints.")
     var fresh = false
+    @Option(
+        help: ArgumentHelp(
+            "Resume from this checkpoint or set-aside folder, as named by 'client status'.",
+            valueName: "name"))
+    var from: String?
     @Argument(help: .taskOrMember) var id: String
+
+    func validate() throws {
+        guard from == nil || !fresh else {
+            throw ValidationError("--fresh starts from no checkpoint; omit it or --from.")
+        }
+    }
 
     func run() async throws {
         try await reporting {
             let connection = try Connection(common.node)
             let task = try await connection.findTask(id)
+            // The node refuses a task whose details the user may not see.
+            if let from, task.spec != nil { _ = try task.checkpoint(named: from, connection) }
             // An older node knows neither checkpoints nor this field.
             let dropsCheckpoints = fresh && task.spec?.checkpoint != nil
             let request = RetryRequest(
-                id: RunCommand.newID(), ack: ack, fresh: dropsCheckpoints ? true : nil)
+                id: RunCommand.newID(), ack: ack, fresh: dropsCheckpoints ? true : nil, from: from)
             let reply: SubmitReply
             do {
                 reply = try await Submission(connection: connection, retry: request, of: task.id)

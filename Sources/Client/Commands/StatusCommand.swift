@@ -16,11 +16,14 @@ struct StatusCommand: AsyncParsableCommand {
 
             For an array it shows the members by state, the failed indices and the limits. For a \
             task with dependencies it shows which parents it waits for, and for one with --nodes \
-            its ranks.
+            its ranks. With --checkpoint it shows what is kept and what was set aside, the command \
+            that resumes from each, and what earlier attempts wrote outside the checkpoint.
             """)
 
     /// How long the page waits for a running task's usage; it is shown without it after that.
     private static let statsWait: TimeAmount = .seconds(3)
+    /// How long it compares the files of earlier attempts with the outputs.
+    private static let comparisonWait: Duration = .seconds(5)
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
@@ -46,6 +49,10 @@ struct StatusCommand: AsyncParsableCommand {
     ) async -> [String] {
         var page = StatusPage(
             task: task, now: .now, nodeOption: common.node, isWide: list.output == .wide)
+        page.missingFiles = await StoppedAttempts(
+            api: BlobAPI(connection: connection), task: task, waitMax: Self.comparisonWait
+        ).findings()
+        page.suspect = await SuspectCheckpoint.find(in: task, connection)
         guard isTerminal else { return page.linesForPipe }
         if task.state == "running", task.waitsFor == nil, task.array == nil {
             page.stats = try? await connection.ask(

@@ -10,8 +10,10 @@ struct CopyCommand: AsyncParsableCommand {
         discussion: """
             Copies the files that an ended task has kept of /work, or the current files of a \
             running task. PATH is a file, a folder or a quoted glob, relative to /work. Without \
-            PATH, all of the task's outputs are copied. A PATH in the folder of --checkpoint comes \
-            from the newest checkpoint, also while the task is queued or its node is gone.
+            PATH, all of the task's outputs are copied. A PATH in a folder of --checkpoint comes \
+            from the newest checkpoint, also while the task is queued or its node is gone. \
+            'client status' shows the older checkpoint and the set-aside folders for --from, and \
+            what earlier attempts have left for --attempt.
 
             If the destination is a folder or ends with '/', PATH is copied into it; otherwise \
             the copy gets that name. Missing folders are created. A local file that has changed \
@@ -30,6 +32,7 @@ struct CopyCommand: AsyncParsableCommand {
               client cp build:out/app .
               client cp build:'out/*.csv' tables/
               client cp train:progress.log - | tail
+              client cp --attempt 1 train:frames .
             """)
 
     @OptionGroup var common: CommonOptions
@@ -38,6 +41,16 @@ struct CopyCommand: AsyncParsableCommand {
         help: "Replace local files even if they have changed; the old versions are kept.")
     var force = false
     @OptionGroup var rank: RankOption
+    @Option(
+        help: ArgumentHelp(
+            "Copy from this checkpoint or set-aside folder, as named by 'client status'.",
+            valueName: "name"))
+    var from: String?
+    @Option(
+        help: ArgumentHelp(
+            "Copy what this attempt has left. A checkpoint folder comes only if PATH lies in it.",
+            valueName: "number"))
+    var attempt: Int?
     @Argument(
         help: ArgumentHelp(
             "Task name, ID, or a unique prefix or suffix of the ID; then a colon and the path.",
@@ -46,7 +59,13 @@ struct CopyCommand: AsyncParsableCommand {
     @Argument(help: "Local file or folder, or - to write one file to standard output.")
     var destination: String
 
-    func validate() throws { _ = try parts() }
+    func validate() throws {
+        _ = try parts()
+        guard from == nil || attempt == nil && rank.number == nil else {
+            throw ValidationError(
+                "--from names a checkpoint of the whole task; omit --attempt and --rank.")
+        }
+    }
 
     /// The task and the path that `source` names.
     func parts() throws -> (task: String, path: String) {
@@ -84,26 +103,22 @@ struct CopyCommand: AsyncParsableCommand {
                         + "own files; ask the owner or an administrator")
             }
             try rank.check(task)
-            let found: TaskTree
-            if let ranks = try await RankCopy(of: task, only: rank.number, path: path, api) {
-                if destination != "-" {
-                    return try await ranks.copy(into: destination, force: force)
-                }
-                found = TaskTree(digest: try await ranks.onlyTree(), task: task)
-            } else if task.array == nil {
-                found = try await TaskTree.find(of: task, path: path, api.connection)
-            } else {
-                let array = ArrayCopy(api: api, array: task, path: path)
-                if destination != "-" {
-                    return try await array.copy(into: destination, force: force)
-                }
-                found = TaskTree(digest: try await array.onlyTree(), task: task)
+            var notices: [String] = []
+            if from == nil, attempt == nil, destination != "-",
+                try task.checkpoint(holding: path) == nil
+            {
+                let start = DownloadGlobs.literalStart(of: try TreePath(path))
+                notices = await StoppedAttempts(api: api, task: task, path: start).notices()
             }
+            // Also where only an earlier attempt has the path.
+            defer { for notice in notices { Output.error(notice) } }
+            guard let found = try await copyMerged(path, of: task, api) else { return }
             let download = TreeDownload(api: api, tree: found.digest, task: task, force: force)
             if destination != "-" { download.interruption.begin() }
             try await download.read { [destination] manifest, source in
                 let selection = try FileSelection(
-                    path.isEmpty ? .all(patterns: []) : .path(path), in: manifest, from: source)
+                    path.isEmpty ? .all(patterns: []) : .path(path), in: manifest, from: source,
+                    omitting: found.omission)
                 if selection.omitsGit {
                     Output.error(LocalMerge.gitMessage(for: name))
                 }
@@ -115,6 +130,37 @@ struct CopyCommand: AsyncParsableCommand {
                 try download.merge(selection, from: source, into: destination)
             }
         }
+    }
+
+    /// Copies the files of several ranks or chunks; where one tree has them, returns that instead.
+    private func copyMerged(_ path: String, of task: TaskView, _ api: BlobAPI) async throws
+        -> TaskTree?
+    {
+        if let from { return try TaskTree(task.checkpoint(named: from, api.connection), of: task) }
+        let ranks: RankCopy?
+        if let attempt {
+            let outputs = try task.outputs(ofAttempt: attempt, api.connection)
+            guard task.ranks != nil else {
+                return try TaskTree(outputs[0], ofAttempt: attempt, of: task, path: path)
+            }
+            ranks = try RankCopy(
+                outputs, ofAttempt: attempt, of: task, only: rank.number, path: path, api)
+        } else {
+            ranks = try await RankCopy(of: task, only: rank.number, path: path, api)
+        }
+        if let ranks {
+            guard destination != "-" else { return try await ranks.onlyTree() }
+            try await ranks.copy(into: destination, force: force)
+        } else if task.array == nil {
+            return try await TaskTree.find(of: task, path: path, api.connection)
+        } else {
+            let array = ArrayCopy(api: api, array: task, path: path)
+            guard destination != "-" else {
+                return TaskTree(digest: try await array.onlyTree(), task: task)
+            }
+            try await array.copy(into: destination, force: force)
+        }
+        return nil
     }
 
     private static func show(

@@ -23,16 +23,18 @@ struct FileReturn: Sendable {
     ///
     /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
     func run(for task: TaskView) async -> Int32? {
+        let notices = await StoppedAttempts(api: api, task: task).notices()
+        defer { for notice in notices { Output.error(notice) } }
         if task.ranks == nil, let error = task.outputs?.error {
             Output.error(
                 "client: the task's files were not stored: \(error); its node may keep them "
                     + "for a while; to rescue some, run: client cp \(task.id):PATH .")
             return 125
         }
-        // An attempt that was lost or handed back has left no outputs but its checkpoint.
+        // An attempt that was lost has left no outputs but its checkpoint.
         let checkpoint = patterns.isEmpty && task.state != "complete" ? task.checkpoint : nil
         var ranks = RankFiles(of: task)
-        if ranks.trees[0] == nil { ranks.trees[0] = checkpoint?.files }
+        if ranks.trees[0] == nil, let checkpoint { ranks.replaceRankZero(by: checkpoint) }
         let hasFiles = isWanted || task.allOutputs.contains { $0.files != nil || $0.error != nil }
         let code: Int32? = hasFiles && ranks.reportLosses() ? 125 : nil
         let own = task.outputs?.files ?? checkpoint?.files
@@ -50,9 +52,10 @@ struct FileReturn: Sendable {
             return code
         }
         do {
+            let marks = task.outputs?.files == nil ? checkpoint?.marks : nil
             try await reporting(code: 125) {
                 guard task.ranks == nil else { return try await download(ranks, of: task) }
-                try await download(files.tree(), of: task)
+                try await download(files.tree(), omitting: marks ?? PathOmission(), of: task)
             }
             return code
         } catch {
@@ -64,12 +67,15 @@ struct FileReturn: Sendable {
         }
     }
 
-    private func download(_ tree: FileTree, of task: TaskView) async throws {
+    private func download(_ tree: FileTree, omitting omission: PathOmission, of task: TaskView)
+        async throws
+    {
         let download = TreeDownload(
             api: api, tree: tree.digest, task: task, cache: cache, records: records)
         if catchesSignals { download.interruption.begin() }
         try await download.read { manifest, source in
-            let selection = try FileSelection(.all(patterns: patterns), in: manifest, from: source)
+            let selection = try FileSelection(
+                .all(patterns: patterns), in: manifest, from: source, omitting: omission)
             if selection.omitsGit { Output.error(LocalMerge.gitMessage(for: task.id)) }
             if selection.entryCount > 0 {
                 try download.merge(selection, from: source, into: folder)
@@ -82,6 +88,8 @@ struct FileReturn: Sendable {
     private func download(_ ranks: RankFiles, of task: TaskView) async throws {
         let download = ArrayDownload(
             .all(patterns: patterns), of: task.id, into: folder, api, cache: cache)
+        var ranks = ranks
+        try await ranks.takeMergedFolders(of: task, api)
         if catchesSignals { download.interruption.begin() }
         try await ranks.merge(with: download)
         guard download.failureCount == 0 else {

@@ -35,11 +35,16 @@ struct FileSelection {
     /// The folders that match a glob or lead to a match.
     private var folders: Set<TreePath> = []
     private let includesGit: Bool
+    private let omission: PathOmission
 
     /// A task must not change the user's repository, whose hooks and settings run programs.
     private static let git = Array(".git".utf8)
 
-    init(_ request: Request, in manifest: TreeManifest, from source: some BlobSource) throws {
+    init(
+        _ request: Request, in manifest: TreeManifest, from source: some BlobSource,
+        omitting omission: PathOmission = PathOmission()
+    ) throws {
+        self.omission = omission
         switch request {
         case .all(let patterns):
             includesGit = patterns.contains(where: FileSelection.namesGit)
@@ -74,7 +79,7 @@ struct FileSelection {
 
     /// Whether an entry at or below `subpath` is left out, with all that is below it.
     private func excludes(_ path: TreePath) -> Bool {
-        if isHidden(path) { return true }
+        if isHidden(path) || omission.contains(path) { return true }
         guard let globs, !path.contains(subpath) else { return false }
         return !folders.contains(path) && !globs.matches(path, isFolder: false)
     }
@@ -113,7 +118,7 @@ struct FileSelection {
     private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
         var parents: [TreePath] = []
         try manifest.forEachEntry(from: source) { entry in
-            guard subpath.contains(entry.path) else { return }
+            guard subpath.contains(entry.path), !omission.contains(entry.path) else { return }
             while parents.last?.contains(entry.path) == false { parents.removeLast() }
             if entry.kind == .folder { parents.append(entry.path) }
             if CheckpointMarks.begin(at: entry) { hasMarks = true }

@@ -4,12 +4,15 @@ import Model
 import NIOCore
 import NIOHTTP1
 
-/// The tree from which `client cp` reads: a task's outputs, its checkpoint, or a snapshot while it runs.
+/// The tree from which `client cp` reads: outputs, a checkpoint, or a snapshot while the task runs.
 struct TaskTree: Sendable {
     let digest: BlobDigest
     let task: TaskView
     /// The checkpoint that the tree is, if it is one.
     var checkpoint: CheckpointView?
+    /// The attempt whose outputs it is, if the user chose one.
+    var attempt: Int?
+    var omission = PathOmission()
 
     /// How long a failed snapshot is repeated: a task that is ending stores its outputs first.
     static let endingMax: Duration = .seconds(20)
@@ -20,9 +23,7 @@ struct TaskTree: Sendable {
     static func find(of task: TaskView, path: String, _ connection: Connection) async throws
         -> TaskTree
     {
-        if let checkpoint = task.checkpoint,
-            try TreePath(checkpoint.folder).contains(TreePath(path))
-        {
+        if let checkpoint = try task.checkpoint(holding: path) {
             return try TaskTree(checkpoint, of: task)
         }
         var task = task
@@ -36,7 +37,11 @@ struct TaskTree: Sendable {
                     .GET, "\(APIPaths.task(task.id))?wait=\(mayBeEnding ? 1 : 0)",
                     as: TaskView.self)
                 guard task.state == "running" else { break }
-                guard mayBeEnding, ContinuousClock.now - begin < endingMax else { throw error }
+                guard mayBeEnding else { throw error }
+                guard ContinuousClock.now - begin >= endingMax else { continue }
+                // Its node may be gone.
+                guard let checkpoint = task.checkpoint, checkpoint.coversWork else { throw error }
+                return try TaskTree(checkpoint, of: task)
             }
         }
         if let cause = task.outputs?.error {
@@ -51,10 +56,12 @@ struct TaskTree: Sendable {
                         + "or folder may still be copied: client cp \(task.id):PATH .")
             }
         }
-        if let checkpoint = task.checkpoint,
-            task.outputs?.files == nil || task.outputs?.lost == true
-        {
-            return try TaskTree(checkpoint, of: task)
+        if let checkpoint = task.checkpoint {
+            // What such a task has not among its outputs, it has deleted or was not asked for.
+            let isWhole = checkpoint.coversWork && task.state == "complete"
+            if task.outputs?.files == nil && !isWhole || task.outputs?.lost == true {
+                return try TaskTree(checkpoint, of: task)
+            }
         }
         if let problem = problem(of: task) { throw ClientFailure("task \(task.id) \(problem)") }
         guard let files = task.outputs?.files else { throw absence(of: path, in: task) }
@@ -82,14 +89,30 @@ struct TaskTree: Sendable {
 
     /// The error for a path that selects nothing.
     func absence(of path: String) -> ClientFailure {
-        guard checkpoint != nil else { return TaskTree.absence(of: path, in: task) }
-        return ClientFailure("the newest checkpoint of task \(task.id) has no file \(path)")
+        if let attempt { return TaskTree.absence(of: path, inAttempt: attempt, of: task) }
+        guard let checkpoint else { return TaskTree.absence(of: path, in: task) }
+        let subject =
+            checkpoint == task.checkpoint
+            ? "the newest checkpoint" : "checkpoint \(checkpoint.name ?? checkpoint.time)"
+        return ClientFailure(
+            "\(subject) of task \(task.id) has no " + (path.isEmpty ? "files" : "file \(path)"))
+    }
+
+    /// The error for a path that selects nothing of one attempt.
+    static func absence(of path: String, inAttempt attempt: Int, of task: TaskView) -> ClientFailure
+    {
+        let files = task.checkpointFolders.isEmpty ? "files" : "files outside the checkpoint"
+        return ClientFailure(
+            "attempt \(attempt) of task \(task.id) has left no "
+                + (path.isEmpty ? files : "file \(path)"))
     }
 
     /// Says that the files are those of a checkpoint, which may be behind the task.
     var notice: String? {
         checkpoint.map {
-            "client: copying from the checkpoint of \(CheckpointText.time(of: $0, now: .now))"
+            let time = CheckpointText.time(of: $0, now: .now)
+            return "client: copying from the checkpoint of \(time)"
+                + ($0.message.map { ", which is set aside: \($0)" } ?? "")
         }
     }
 
@@ -124,7 +147,24 @@ struct TaskTree: Sendable {
 }
 
 extension TaskTree {
-    fileprivate init(_ checkpoint: CheckpointView, of task: TaskView) throws {
-        self.init(digest: try checkpoint.files.tree().digest, task: task, checkpoint: checkpoint)
+    /// Takes a checkpoint or a set-aside folder.
+    init(_ checkpoint: CheckpointView, of task: TaskView) throws {
+        self.init(
+            digest: try checkpoint.files.tree().digest, task: task, checkpoint: checkpoint,
+            omission: checkpoint.marks)
+    }
+
+    /// Takes what an attempt of a task without ranks has left.
+    init(_ outputs: OutputsView, ofAttempt attempt: Int, of task: TaskView, path: String) throws {
+        guard let files = outputs.files else {
+            guard let cause = outputs.attemptLoss else {
+                throw TaskTree.absence(of: path, inAttempt: attempt, of: task)
+            }
+            throw ClientFailure(
+                "the files of attempt \(attempt) of task \(task.id) are missing: \(cause)")
+        }
+        self.init(
+            digest: try files.tree().digest, task: task, attempt: attempt,
+            omission: try StoppedAttempts.omission(for: path, of: task))
     }
 }

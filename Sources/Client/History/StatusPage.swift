@@ -15,6 +15,10 @@ struct StatusPage {
     var isWide = false
     /// What the task uses at this moment, if it runs.
     var stats: StatsView?
+    /// What earlier attempts wrote outside the checkpoint.
+    var missingFiles: [StoppedAttempts.Finding] = []
+    /// The checkpoint that may have made the last attempt fail.
+    var suspect: SuspectCheckpoint?
 
     private static let labelWidth = 12
 
@@ -206,12 +210,23 @@ struct StatusPage {
         let canCopy =
             task.state == "running" || task.array != nil && task.started != nil
             || task.allOutputs.contains { $0.files != nil && $0.lost != true }
-        return [("Files sent", files.inputs.map(StatusPage.size))] + softwareFields + [
+        let texts = (outputs?.notices ?? []) + RankFiles(of: task).losses
+        let notices: [Field] = texts.map { ("Notice", $0) }
+        let fields: [Field] = [
             ("Download", files.download?.map(RunLine.quoted).joined(separator: " ")),
             ("Outputs", outputsText),
             ("Copy with", canCopy ? command("cp", "\(shortID):", "results/") : nil),
-        ] + (outputs?.notices ?? []).map { ("Notice", $0) }
-            + RankFiles(of: task).losses.map { ("Notice", $0) }
+        ]
+        let sent: [Field] = [("Files sent", files.inputs.map(StatusPage.size))]
+        return sent + softwareFields + fields + notices
+            + missingFiles.flatMap(findingFields)
+    }
+
+    private func findingFields(_ finding: StoppedAttempts.Finding) -> [Field] {
+        let arguments = finding.attempt.map {
+            StoppedAttempts.copyArguments(ofAttempt: $0, of: shortID)
+        }
+        return [("Notice", finding.text), ("  Copy", arguments.map { command("cp", $0) })]
     }
 
     private var softwareFields: [Field] {
@@ -243,7 +258,9 @@ struct StatusPage {
     var shortID: String { CompactTaskTable.shortID(task.id) }
 
     /// A command line for the same node.
-    func command(_ name: String, _ arguments: String...) -> String {
+    func command(_ name: String, _ arguments: String...) -> String { command(name, arguments) }
+
+    func command(_ name: String, _ arguments: [String]) -> String {
         (["client", name] + (nodeOption.map { ["--node", $0] } ?? []) + arguments)
             .map(RunLine.quoted).joined(separator: " ")
     }

@@ -12,6 +12,8 @@ struct RankCopy {
     /// What to take of each rank; empty for all.
     private let path: String
     private var files: RankFiles
+    /// The attempt that the user chose.
+    private var attempt: Int?
 
     /// Finds the files of all ranks, or of `only` one.
     ///
@@ -21,7 +23,7 @@ struct RankCopy {
             task.state == "running" || task.isTerminal
         else { return nil }
         let checkpoint = only ?? 0 == 0 ? task.checkpoint : nil
-        if let checkpoint, try TreePath(checkpoint.folder).contains(TreePath(path)) { return nil }
+        if checkpoint != nil, try task.checkpoint(holding: path) != nil { return nil }
         (self.api, self.task, self.path) = (api, task, path)
         files = RankFiles(of: task, only: only)
         for rank in ranks where only ?? rank.rank == rank.rank {
@@ -29,11 +31,37 @@ struct RankCopy {
                 try await snapshot(rank: rank.rank)
             }
         }
-        if files.trees[0] == nil, let checkpoint {
-            files.trees[0] = checkpoint.files
-            let time = CheckpointText.time(of: checkpoint, now: .now)
+        guard let checkpoint else { return }
+        let time = CheckpointText.time(of: checkpoint, now: .now)
+        // With `--checkpoint .`, a rank that is within reach has all that is still current.
+        if files.trees[0] == nil,
+            !checkpoint.coversWork || files.causes[0] != nil
+                || task.isTerminal && task.state != "complete"
+        {
+            files.replaceRankZero(by: checkpoint)
             Output.error("client: copying rank 0's files from the checkpoint of \(time)")
         }
+        guard only == nil else { return }
+        try await files.takeMergedFolders(
+            of: task, path: DownloadGlobs.literalStart(of: try TreePath(path)), api)
+        guard files.checkpoint != nil else { return }
+        Output.error("client: copying the checkpoint folders from the checkpoint of \(time)")
+    }
+
+    /// Takes what the ranks of one attempt have left, or `only` one.
+    init(
+        _ outputs: [OutputsView], ofAttempt attempt: Int, of task: TaskView, only: Int?,
+        path: String, _ api: BlobAPI
+    ) throws {
+        (self.api, self.task, self.path) = (api, task, path)
+        files = RankFiles(
+            outputs, only: only, omitting: try StoppedAttempts.omission(for: path, of: task))
+        self.attempt = attempt
+    }
+
+    private var absence: ClientFailure {
+        attempt.map { TaskTree.absence(of: path, inAttempt: $0, of: task) }
+            ?? TaskTree.absence(of: path, in: task)
     }
 
     private var request: FileSelection.Request { path.isEmpty ? .all(patterns: []) : .path(path) }
@@ -45,19 +73,20 @@ struct RankCopy {
         download.interruption.begin()
         try await files.merge(with: download)
         guard !files.reportLosses(), download.failureCount == 0 else { throw ExitCode(1) }
-        guard download.chunkCount > 0 else { throw TaskTree.absence(of: path, in: task) }
+        guard download.chunkCount > 0 else { throw absence }
     }
 
     /// The tree of the only rank that has files at the path.
-    func onlyTree() async throws -> BlobDigest {
+    func onlyTree() async throws -> TaskTree {
         guard !files.reportLosses() else {
             throw ClientFailure("cp: to read the file of another rank, name that with --rank")
         }
-        var found: BlobDigest?
-        for tree in files.trees.values {
+        var found: TaskTree?
+        let ranks = files.trees.map { ($0.value, files.omissions[$0.key] ?? PathOmission()) }
+        for (tree, omission) in ranks + (files.checkpoint.map { [($0, PathOmission())] } ?? []) {
             let download = TreeDownload(api: api, tree: try tree.tree().digest, task: task)
             let count = try await download.read { [request] manifest, source in
-                try FileSelection(request, in: manifest, from: source).fileCount
+                try FileSelection(request, in: manifest, from: source, omitting: omission).fileCount
             }
             guard count > 0 else { continue }
             guard found == nil else {
@@ -65,9 +94,9 @@ struct RankCopy {
                     "cp: '-' takes one file, but several ranks have one; name one with --rank, or "
                         + "copy them to a folder")
             }
-            found = download.tree
+            found = TaskTree(digest: download.tree, task: task, omission: omission)
         }
-        guard let found else { throw TaskTree.absence(of: path, in: task) }
+        guard let found else { throw absence }
         return found
     }
 

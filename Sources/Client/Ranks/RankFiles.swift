@@ -1,4 +1,6 @@
 import ControlAPI
+import FileTrees
+import Model
 
 /// The files that a task's ranks have left, and those that are missing.
 struct RankFiles {
@@ -6,6 +8,10 @@ struct RankFiles {
     var trees: [Int: TreeView] = [:]
     /// Why the files of a rank cannot be had.
     var causes: [Int: String] = [:]
+    /// What is left out of each rank's files.
+    private(set) var omissions: [Int: PathOmission] = [:]
+    /// The checkpoint that stands for the folders of ranks that still run.
+    private(set) var checkpoint: TreeView?
 
     /// How many ranks get a sentence about their missing files.
     private static let lossesShownMax = 20
@@ -26,6 +32,53 @@ struct RankFiles {
                 causes[rank.rank] = "it was lost, or its node has not reported them"
             }
         }
+    }
+
+    /// Takes what the ranks of one attempt have left, or `only` one.
+    init(_ outputs: [OutputsView], only: Int?, omitting omission: PathOmission) {
+        for (rank, outputs) in outputs.enumerated() where only ?? rank == rank {
+            trees[rank] = outputs.files
+            causes[rank] = outputs.attemptLoss
+            omissions[rank] = omission
+        }
+    }
+
+    /// Has a checkpoint stand for rank 0, which has left no files.
+    mutating func replaceRankZero(by checkpoint: CheckpointView) {
+        trees[0] = checkpoint.files
+        omissions[0] = checkpoint.marks
+    }
+
+    /// Takes the checkpoint folders from one tree, if the task's checkpoint is that of all ranks.
+    ///
+    /// A rank's own folder may have stale and half-written files. The merged one is among rank 0's
+    /// outputs once the task has ended. Only what `path` may select is of interest.
+    mutating func takeMergedFolders(of task: TaskView, path: TreePath = .root, _ api: BlobAPI)
+        async throws
+    {
+        guard let newest = task.checkpoint, task.setAside != nil, !task.lacksFinalCheckpoint,
+            task.checkpointRemark?.cause != CheckpointRemark.Cause.rankZeroOnly.rawValue
+        else { return }
+        var omission = PathOmission(folders: task.checkpointFolders)
+        if newest.coversWork {
+            guard task.isTerminal, newest.final, let tree = try trees[0]?.tree().digest,
+                newest.token == task.attempts.last(where: { $0.started != nil })?.token
+            else { return }
+            let download = TreeDownload(api: api, tree: tree, task: task)
+            omission.files = try await download.read { manifest, source in
+                var files: Set<TreePath> = []
+                try manifest.forEachEntry(from: source) {
+                    if $0.kind != .folder { files.insert($0.path) }
+                }
+                return files
+            }
+        } else if !task.isTerminal, trees[0] != newest.files,
+            omission.folders.contains(where: path.contains)
+        {
+            checkpoint = newest.files
+            omissions[0] = omission
+        }
+        for rank in trees.keys where rank > 0 { omissions[rank] = omission }
     }
 
     /// The size of all trees; `nil` if there is none.
@@ -54,12 +107,14 @@ struct RankFiles {
     func merge(with download: ArrayDownload) async throws {
         download.isOfRanks = true
         defer { download.finish() }
-        try await download.merge(
-            trees.sorted { $0.key < $1.key }.map { rank, files in
-                var chunk = ChunkView(number: rank, indices: "\(rank)", state: "complete")
-                chunk.outputs = OutputsView(files: files)
-                return chunk
-            })
+        func chunk(_ rank: Int, _ files: TreeView) -> ChunkView {
+            var chunk = ChunkView(number: rank, indices: "\(rank)", state: "complete")
+            chunk.outputs = OutputsView(files: files)
+            return chunk
+        }
+        if let checkpoint { try await download.merge([chunk(0, checkpoint)]) }
+        download.omissions = omissions
+        try await download.merge(trees.sorted { $0.key < $1.key }.map { chunk($0.key, $0.value) })
     }
 }
 

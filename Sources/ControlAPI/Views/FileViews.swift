@@ -22,7 +22,7 @@ package struct TreeView: Codable, Hashable, Sendable {
     }
 }
 
-/// What a task's final attempt has left in the blob store.
+/// What an attempt has left in the blob store.
 package struct OutputsView: Codable, Hashable, Sendable {
     /// The files that were kept of `/work`; absent when there were none.
     package var files: TreeView?

@@ -6,10 +6,13 @@ package struct RetryRequest: Codable, Hashable, Sendable {
     package var ack: String?
     /// Whether it starts without the checkpoints of the original.
     package var fresh: Bool?
+    /// The name of the checkpoint or set-aside folder to start from, in place of the newest.
+    package var from: String?
 
     /// Makes a request.
-    package init(id: String? = nil, ack: String? = nil, fresh: Bool? = nil) {
+    package init(id: String? = nil, ack: String? = nil, fresh: Bool? = nil, from: String? = nil) {
         self.fresh = fresh
+        self.from = from
         self.id = id
         self.ack = ack
     }
@@ -54,7 +57,7 @@ package struct CancelFrame: Codable, Hashable, Sendable {
 
 extension RetryRequest: KnownFields {
     /// The names of its fields.
-    package static var fieldNames: Set<String> { ["id", "ack", "fresh"] }
+    package static var fieldNames: Set<String> { ["id", "ack", "fresh", "from"] }
 }
 
 extension CancelRequest: KnownFields {

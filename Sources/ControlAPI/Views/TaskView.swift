@@ -69,6 +69,14 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var checkpoint: CheckpointView?
     /// Why its latest checkpoint was not stored; absent from lists.
     package var checkpointWarning: CheckpointWarningView?
+    /// The checkpoint before the newest; absent from lists.
+    package var previousCheckpoint: CheckpointView?
+    /// The folders that no attempt starts from by itself, newest first; absent from lists.
+    ///
+    /// From version 0.4.0 on, every task with checkpoints has this list.
+    package var setAside: [CheckpointView]?
+    /// What is amiss with checkpoints that were stored; absent from lists.
+    package var checkpointRemark: CheckpointWarningView?
 
     static let terminalStates = ["complete", "failed", "canceled", "lost"]
 
@@ -81,6 +89,9 @@ package struct TaskView: Codable, Hashable, Sendable {
         case submitter, priority, schedule, waiting
         case checkpoint, ranks
         case checkpointWarning = "checkpoint_warning"
+        case previousCheckpoint = "previous_checkpoint"
+        case setAside = "set_aside"
+        case checkpointRemark = "checkpoint_remark"
         case exitCode = "exit_code"
         case outOfMemory = "out_of_memory"
         case cancelRequested = "cancel_requested"
@@ -137,6 +148,9 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encodeIfPresent(schedule, forKey: .schedule)
         try fields.encodeIfPresent(checkpoint, forKey: .checkpoint)
         try fields.encodeIfPresent(checkpointWarning, forKey: .checkpointWarning)
+        try fields.encodeIfPresent(previousCheckpoint, forKey: .previousCheckpoint)
+        try fields.encodeIfPresent(setAside, forKey: .setAside)
+        try fields.encodeIfPresent(checkpointRemark, forKey: .checkpointRemark)
         try fields.encodeIfPresent(outputs, forKey: .outputs)
         try fields.encodeIfPresent(array, forKey: .array)
         try fields.encodeIfPresent(ranks, forKey: .ranks)
@@ -172,6 +186,10 @@ package struct AttemptView: Codable, Hashable, Sendable {
     package var preemptedFor: String?
     /// Whether it gave its nodes back before any rank started; its state is `lost` then.
     package var abandoned: Bool?
+    /// The files that it has left, with an entry for each rank; only where one task is looked at.
+    ///
+    /// Absent until it has run and ended, and for a task without files.
+    package var outputs: [OutputsView]?
 
     /// The state for people, who tell these two ends from the loss of a node.
     package var shownState: String {
@@ -179,7 +197,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
     }
 
     enum CodingKeys: String, CodingKey {
-        case attempt, token, node, state, claimed, started, ended, reason, began, abandoned
+        case attempt, token, node, state, claimed, started, ended, reason, began, abandoned, outputs
         case preemptedFor = "preempted_for"
         case exitCode = "exit_code"
     }
@@ -200,7 +218,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
         self.reason = reason
     }
 
-    /// Writes every field but `began`, `preemptedFor` and `abandoned`, absent ones as null.
+    /// Writes the fields that every attempt has, absent ones as null, and others where they apply.
     package func encode(to encoder: any Encoder) throws {
         var fields = encoder.container(keyedBy: CodingKeys.self)
         try fields.encode(attempt, forKey: .attempt)
@@ -215,6 +233,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
         try fields.encodeIfPresent(abandoned, forKey: .abandoned)
         try fields.encodeIfPresent(began, forKey: .began)
         try fields.encodeIfPresent(preemptedFor, forKey: .preemptedFor)
+        try fields.encodeIfPresent(outputs, forKey: .outputs)
     }
 }
 

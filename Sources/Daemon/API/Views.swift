@@ -39,11 +39,10 @@ extension TaskView {
         }
     }
 
-    /// The same, with its checkpoint, and the outputs of a task that has ended.
+    /// The same, with its checkpoints, and the outputs of a task that has ended.
     init(_ task: TaskStatus) {
         self.init(listed: task)
-        checkpoint = CheckpointView(of: task)
-        checkpointWarning = CheckpointWarningView(of: task)
+        addCheckpoints(of: task)
         if task.state.isTerminal { outputs = OutputsView(task.outputs) }
         for rank in task.ranks { ranks?[rank.number].outputs = OutputsView(rank.outputs) }
     }
@@ -91,7 +90,7 @@ extension AttemptView {
             started: attempt.started.map(Quantities.text),
             ended: attempt.ended.map(Quantities.text), reason: attempt.reason)
         preemptedFor = attempt.preemptedFor?.description
-        began = attempt.start.map(AttemptStartView.init)
+        began = AttemptStartView(of: attempt)
     }
 }
 

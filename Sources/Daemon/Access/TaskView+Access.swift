@@ -9,8 +9,12 @@ extension TaskView {
         var view = self
         (view.spec, view.outputs, view.reason) = (nil, nil, "")
         (view.checkpoint, view.checkpointWarning) = (nil, nil)
+        (view.previousCheckpoint, view.setAside, view.checkpointRemark) = (nil, nil, nil)
         view.member?.entry = nil
-        for index in view.attempts.indices { view.attempts[index].reason = "" }
+        for index in view.attempts.indices {
+            view.attempts[index].reason = ""
+            view.attempts[index].outputs = nil
+        }
         for index in (ranks ?? []).indices {
             view.ranks?[index].reason = ""
             view.ranks?[index].outputs = nil

@@ -2,13 +2,52 @@ import Cluster
 import ControlAPI
 import Model
 
+extension Checkpoint {
+    /// What users call it; it depends only on the content, so it stays when newer ones come.
+    var name: String { String(tree.digest.short.prefix(8)) }
+}
+
+extension TaskStatus {
+    /// The checkpoints and set-aside folders that a user can choose from.
+    var keptCheckpoints: [Checkpoint] {
+        [checkpoint, previousCheckpoint].compactMap { $0 } + setAside.map(\.checkpoint)
+    }
+}
+
+extension TaskView {
+    /// Adds what is kept of the task's checkpoint folders, and the warnings about them.
+    mutating func addCheckpoints(of task: TaskStatus) {
+        guard let spec = task.spec.checkpoint else { return }
+        checkpoint = task.checkpoint.map { CheckpointView($0, spec) }
+        previousCheckpoint = task.previousCheckpoint.map { CheckpointView($0, spec) }
+        setAside = task.setAside.map { CheckpointView($0, spec) }
+        checkpointWarning = CheckpointWarningView(of: task)
+        checkpointRemark = task.checkpointRemark.map {
+            CheckpointWarningView(cause: $0.cause.rawValue, message: $0.message)
+        }
+    }
+}
+
 extension CheckpointView {
-    /// What the API shows of a task's newest checkpoint; `nil` when it has none.
-    init?(of task: TaskStatus) {
-        guard let checkpoint = task.checkpoint, let spec = task.spec.checkpoint else { return nil }
+    fileprivate init(_ checkpoint: Checkpoint, _ spec: CheckpointSpec) {
         self.init(
             folder: spec.folder, files: TreeView(checkpoint.tree),
             time: Quantities.text(checkpoint.time), final: checkpoint.isFinal)
+        (name, token) = (checkpoint.name, "\(checkpoint.token)")
+        // A desk stores all of `/work` without naming it.
+        folders = (spec.folders.contains(spec.folder) ? [] : [spec.folder]) + spec.folders
+    }
+
+    fileprivate init(_ folder: SetAsideCheckpoint, _ spec: CheckpointSpec) {
+        self.init(folder.checkpoint, spec)
+        switch folder.cause {
+        case .interrupted:
+            cause = "interrupted"
+            message = "the program was cut short, and may have been writing"
+        case .unfetched:
+            cause = "unfetched"
+            message = "a later attempt could not fetch it, and went on without it"
+        }
     }
 }
 
@@ -22,9 +61,27 @@ extension CheckpointWarningView {
 }
 
 extension AttemptStartView {
-    init(_ start: CheckpointStart) {
+    /// Where an attempt began; `nil` without checkpoints, or before its container exists.
+    init?(of attempt: AttemptStatus) {
+        guard let start = attempt.start else { return nil }
         self.init(
             checkpoint: start.time.map(Quantities.text), caveat: start.caveat?.rawValue,
             message: start.caveat?.message)
+        if let last = attempt.outputs.checkpoint, last.time == start.time { unchanged = true }
+    }
+}
+
+extension OutputsView {
+    /// The files that an attempt has left, with an entry for each rank.
+    static func files(of attempt: AttemptStatus, ranks: [RankStatus]) -> [OutputsView] {
+        func view(_ outputs: AttemptOutputs, isLost: Bool) -> OutputsView {
+            OutputsView(
+                files: outputs.files.map(TreeView.init), error: outputs.failure,
+                lost: isLost && outputs.isEmpty ? true : nil)
+        }
+        return [view(attempt.outputs, isLost: attempt.phase == .lost)]
+            + ranks.dropFirst().map {
+                view($0.outputs, isLost: $0.state == .lost && $0.usage == nil)
+            }
     }
 }

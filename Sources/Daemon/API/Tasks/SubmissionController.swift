@@ -31,7 +31,10 @@ struct SubmissionController: Sendable {
     func retry(_ context: APIContext) async throws -> Response {
         let body: RetryRequest = try await context.decode(orEmpty: RetryRequest())
         let chosen = try await rules.chosenID(body.id, by: context.caller)
-        let (original, retry) = try await planRetry(of: context, isFresh: body.fresh == true)
+        guard body.from == nil || body.fresh != true else {
+            throw InvalidInput("from: a fresh retry starts from no checkpoint; omit one of the two")
+        }
+        let (original, retry) = try await planRetry(of: context, body)
         guard chosen != original else {
             throw InvalidInput("id: a retry is a new task, and needs an ID of its own")
         }
@@ -59,13 +62,13 @@ struct SubmissionController: Sendable {
             retry.spec, id: chosen, ack: body.ack, notices: retry.notices, context)
     }
 
-    private func planRetry(of context: APIContext, isFresh: Bool) async throws -> (
+    private func planRetry(of context: APIContext, _ body: RetryRequest) async throws -> (
         TaskID, TaskRetry
     ) {
-        let (id, index): (TaskID, UInt32?) =
+        let (id, member): (TaskID, ArrayMember?) =
             switch try await finder.subject(of: context) {
             case .task(let id), .array(let id): (id, nil)
-            case .member(let member): (member.chunk.array, member.index)
+            case .member(let member): (member.chunk.array, member)
             }
         let task = try await driver.task(id, waitAtMost: Self.confirmationWaitMax) {
             !$0.isUnconfirmed
@@ -74,9 +77,32 @@ struct SubmissionController: Sendable {
         let (incomplete, results) = try await driver.read {
             ($0.members(of: id, in: [.failed, .lost, .canceled]), $0.chunkResults(of: id))
         }
-        var retry = try TaskRetry(of: task, incomplete: incomplete, only: index)
-        retry.resume(task, results, isFresh: isFresh)
+        var start: Checkpoint?
+        if let name = body.from { start = try await checkpoint(named: name, of: task, member) }
+        var retry = try TaskRetry(
+            of: task, incomplete: incomplete, only: member?.index, from: start)
+        if start == nil { retry.resume(task, results, isFresh: body.fresh == true) }
         return (id, retry)
+    }
+
+    /// The checkpoint or set-aside folder that a user has chosen, of a task or of one of its members.
+    private func checkpoint(named name: String, of task: TaskStatus, _ member: ArrayMember?)
+        async throws -> Checkpoint
+    {
+        var kept = task.keptCheckpoints
+        if let member {
+            kept = try await driver.read { $0.chunk(member.chunk)?.keptCheckpoints ?? [] }
+        } else if task.spec.array != nil {
+            throw InvalidInput(
+                "from: each member of an array has its own checkpoints; name one, as in "
+                    + "\(task.id)_INDEX")
+        }
+        if let found = kept.first(where: { $0.name == name }) { return found }
+        let subject = member.map { "\($0.name)" } ?? "\(task.id)"
+        throw Refusal(
+            .conflict,
+            "task \(subject) keeps no checkpoint of that name; for those that it keeps, see: "
+                + "client status \(subject)")
     }
 
     /// Submits a task, and answers with `notices` before those of the node.

@@ -67,6 +67,13 @@ struct TaskController: Sendable {
         view.checkpoint?.ageSeconds = task.checkpoint.map {
             max((NodeDriver.wallTime - $0.time) / .seconds(1), 0)
         }
+        for (index, attempt) in task.attempts.enumerated()
+        where task.spec.files != nil && attempt.started != nil && attempt.phase.isTerminal {
+            let ranks =
+                task.ranks.isEmpty
+                ? [] : try await driver.read { $0.ranks(of: task.id, attempt: attempt.token) }
+            view.attempts[index].outputs = OutputsView.files(of: attempt, ranks: ranks)
+        }
         if task.state.isTerminal, let files = task.outputs.files {
             view.outputs?.lost = await trees.isLost(files.digest)
         }

@@ -10,8 +10,11 @@ struct TaskRetry: Sendable {
     /// Plans the retry of a task, of an array, or of the one member of `task` that `only` names.
     ///
     /// `incomplete` has the members of an array that failed, were lost or were canceled.
-    init(of task: TaskStatus, incomplete: MemberIndices, only member: UInt32? = nil) throws(Refusal)
-    {
+    /// With a checkpoint to `start` from, a single task may also be complete, or still open.
+    init(
+        of task: TaskStatus, incomplete: MemberIndices, only member: UInt32?,
+        from start: Checkpoint?
+    ) throws(Refusal) {
         spec = task.spec.withDueTime(task.submitted)
         // The retry of a schedule's run is an ordinary task.
         spec.scheduleRole = nil
@@ -26,7 +29,7 @@ struct TaskRetry: Sendable {
                         + "there is nothing to retry; see: client status \(task.id)_\(member)")
             }
             spec.array?.indices = MemberIndices(member...member)
-        } else {
+        } else if start == nil {
             try Self.checkEnd(of: task, incomplete: incomplete)
             spec.array?.indices = incomplete
         }
@@ -46,6 +49,23 @@ struct TaskRetry: Sendable {
                     ? "dropped a dependency that was already met"
                     : "dropped \(dropped) dependencies that were already met")
         }
+        if let start { resume(task, member: member, from: start) }
+    }
+
+    /// Has the retry start from a checkpoint that the user has chosen.
+    ///
+    /// It waits for an original that is open. To cancel that first would take a final checkpoint,
+    /// which could displace the chosen one.
+    private mutating func resume(_ task: TaskStatus, member: UInt32?, from start: Checkpoint) {
+        notices.append("the retry resumes from checkpoint \(start.name) of \(start.time)")
+        if let member {
+            spec.checkpoint?.memberStarts = [.init(index: member, checkpoint: start)]
+            return
+        }
+        spec.checkpoint?.start = start
+        guard !task.isFinal else { return }
+        spec.dependencies.append(Dependency(on: task.id, .any))
+        notices.append("it starts when task \(task.id) has ended or was canceled")
     }
 
     /// Has the retry start from the newest checkpoints of the original, or with `isFresh` from none.

@@ -1,0 +1,49 @@
+import ControlAPI
+import FileTrees
+import Model
+
+/// The paths that a task's checkpoints carry from one attempt to the next.
+///
+/// With `--checkpoint .` that is all but the ignored ones. The rules are not at hand, so a path that
+/// the newest checkpoint lacks counts as deleted, unless the trees show that its folder has ignored
+/// files, or may be ignored itself.
+struct CheckpointCoverage {
+    private let folders: [TreePath]
+    private var saved: Set<TreePath> = []
+    /// The folders that hold outputs which the checkpoint lacks.
+    private var ignoring: Set<ArraySlice<UInt8>> = []
+
+    /// Reads the trees, if the folders do not tell; blocks.
+    init(
+        of checkpoint: CheckpointView, outputs: [BlobDigest],
+        sourceOf: (BlobDigest) -> any BlobSource
+    ) throws {
+        folders = checkpoint.paths
+        guard checkpoint.coversWork else { return }
+        func paths(in tree: BlobDigest) throws -> [TreePath] {
+            let source = sourceOf(tree)
+            var paths: [TreePath] = []
+            try TreeManifest(root: tree, from: source).forEachEntry(from: source) {
+                paths.append($0.path)
+            }
+            return paths
+        }
+        saved = Set(try paths(in: checkpoint.files.tree().digest))
+        for tree in outputs {
+            for path in try paths(in: tree) where !saved.contains(path) {
+                ignoring.insert(Self.folder(of: path))
+            }
+        }
+    }
+
+    func contains(_ path: TreePath) -> Bool {
+        guard folders.contains(.root) else { return folders.contains { $0.contains(path) } }
+        if saved.contains(path) { return true }
+        let top = TreePath(valid: Array(path.bytes.prefix { $0 != UInt8(ascii: "/") })) ?? path
+        return !ignoring.contains(Self.folder(of: path)) && (top == path || saved.contains(top))
+    }
+
+    private static func folder(of path: TreePath) -> ArraySlice<UInt8> {
+        path.bytes.dropLast(path.name.count)
+    }
+}

@@ -1,0 +1,132 @@
+import ControlAPI
+import FileTrees
+import Model
+
+/// Finds what a task's outputs lack because an earlier attempt wrote it outside the checkpoint.
+///
+/// An attempt that resumes has only the checkpoint, and does not do that work again.
+struct StoppedAttempts: Sendable {
+    /// What is missing of one attempt.
+    struct Finding: Equatable, Sendable {
+        /// A whole clause.
+        var text: String
+        /// The attempt from which `cp` gets it; `nil` if it is gone.
+        var attempt: Int?
+    }
+
+    let api: BlobAPI
+    let task: TaskView
+    /// Only files at or below this path count.
+    var path = TreePath.root
+    /// How long the trees are read; an attempt that is not compared by then is named as a whole.
+    var waitMax: Duration = .seconds(20)
+
+    /// What `cp --attempt` leaves out: a stale checkpoint folder, unless the path lies in it.
+    static func omission(for path: String, of task: TaskView) throws -> PathOmission {
+        let path = try TreePath(path)
+        return PathOmission(folders: task.checkpointFolders.filter { !$0.contains(path) })
+    }
+
+    /// The arguments with which `client cp` gets an attempt's files, apart from the newer ones.
+    static func copyArguments(ofAttempt attempt: Int, of task: String) -> [String] {
+        ["--attempt", "\(attempt)", "\(task):", "attempt-\(attempt)/"]
+    }
+
+    /// The findings as lines for standard error.
+    func notices() async -> [String] {
+        await findings().map { finding in
+            let command = finding.attempt.map {
+                Self.copyArguments(ofAttempt: $0, of: task.id).joined(separator: " ")
+            }
+            return "client: \(finding.text)" + (command.map { "; run: client cp \($0)" } ?? "")
+        }
+    }
+
+    /// Oldest first; empty if nothing is missing.
+    func findings() async -> [Finding] {
+        guard let checkpoint = task.checkpoint else { return [] }
+        let deadline = ContinuousClock.now + waitMax
+        let current = task.allOutputs.compactMap(\.files)
+        var findings = checkpoint.coversWork ? [] : losses
+        for attempt in task.attempts {
+            let trees = (attempt.outputs ?? []).compactMap(\.files).filter { !current.contains($0) }
+            guard !trees.isEmpty else { continue }
+            let subject = "what attempt \(attempt.attempt) wrote outside the checkpoint"
+            do {
+                let names = try await onThread {
+                    try missingFiles(of: trees, in: current, checkpoint, until: deadline)
+                }
+                guard !names.isEmpty else { continue }
+                let verb = task.isTerminal ? "lack" : "will lack"
+                findings.append(
+                    Finding(
+                        text: "the outputs \(verb) \(subject): \(names)", attempt: attempt.attempt))
+            } catch {
+                let cause =
+                    error is CancellationError
+                    ? "that took too long" : (error as? ServerError)?.message ?? "\(error)"
+                findings.append(
+                    Finding(
+                        text: "the outputs may lack \(subject), which was not compared: \(cause)",
+                        attempt: attempt.attempt))
+            }
+        }
+        return findings
+    }
+
+    /// The attempts whose progress was kept, and whose files were not.
+    private var losses: [Finding] {
+        guard path.isRoot else { return [] }
+        var findings: [Finding] = []
+        // A member's row is collected soon, and its result has only the last attempt.
+        if let first = task.attempts.first, first.attempt > 1, first.outputs != nil,
+            first.began?.checkpoint != nil
+        {
+            let text = "what the attempts before \(first.attempt) wrote outside the checkpoint"
+            findings.append(Finding(text: "\(text) is no longer kept"))
+        }
+        for (index, attempt) in task.attempts.enumerated() {
+            guard let cause = attempt.outputs?.compactMap(\.attemptLoss).first,
+                let started = WallTime(api: attempt.started),
+                let resumed = task.attempts[(index + 1)...].compactMap(\.began).first,
+                let saved = WallTime(api: resumed.checkpoint), saved >= started
+            else { continue }
+            let text = "anything that attempt \(attempt.attempt) wrote outside the checkpoint"
+            findings.append(Finding(text: "\(text) is missing: \(cause)"))
+        }
+        return findings
+    }
+
+    /// Names the files of some trees that neither the outputs nor the checkpoint stand for; blocks.
+    private func missingFiles(
+        of trees: [TreeView], in outputs: [TreeView], _ checkpoint: CheckpointView,
+        until deadline: ContinuousClock.Instant
+    ) throws -> String {
+        func source(of tree: BlobDigest) -> any BlobSource {
+            BlobDownloader(api, tree: tree) { ContinuousClock.now > deadline }
+        }
+        let later = try outputs.map { try $0.tree().digest }
+        let coverage = try CheckpointCoverage(of: checkpoint, outputs: later, sourceOf: source)
+        var (absent, different): (Set<TreePath>, Set<TreePath>) = ([], [])
+        for tree in try trees.map({ try $0.tree().digest }) {
+            let found = try TreeManifest(root: tree, from: source(of: tree)).files(
+                missingFrom: later, where: { path.contains($0) && !coverage.contains($0) },
+                sourceOf: source)
+            absent.formUnion(found.absent)
+            different.formUnion(found.different)
+        }
+        func text(_ paths: Set<TreePath>) -> String? {
+            paths.sorted().reduce(into: PathTally()) { $0.add($1) }.text
+        }
+        return [text(absent), text(different).map { "its version of \($0)" }].compactMap { $0 }
+            .joined(separator: ", and ")
+    }
+}
+
+extension OutputsView {
+    /// Why an attempt has no stored files, if it may have written some.
+    var attemptLoss: String? {
+        error.map { "they were not stored: \($0)" }
+            ?? (lost == true ? "it was lost before it could store them" : nil)
+    }
+}

@@ -1,0 +1,66 @@
+package import Model
+
+extension TreeManifest {
+    /// How much content of the later trees is compared; a file beyond that counts as different.
+    package static let comparedSizeBytesMax: UInt64 = 16 << 20
+
+    /// The files and links of this tree whose content none of some later trees has at the same path.
+    ///
+    /// A later file that begins with the content has it. Both lists are sorted.
+    ///
+    /// - Returns: The paths that no later tree has, and those at which they have something else.
+    package func files(
+        missingFrom trees: [BlobDigest], where isWanted: (TreePath) -> Bool,
+        sourceOf: (BlobDigest) throws -> any BlobSource
+    ) throws -> (absent: [TreePath], different: [TreePath]) {
+        var missing: [TreePath: TreeEntry] = [:]
+        try forEachEntry(from: try sourceOf(tree.digest)) {
+            if $0.kind != .folder, isWanted($0.path) { missing[$0.path] = $0 }
+        }
+        var present: Set<TreePath> = []
+        var budget = Self.comparedSizeBytesMax
+        for digest in trees where !missing.isEmpty {
+            let source = try sourceOf(digest)
+            let later = try TreeManifest(root: digest, from: source)
+            var sizes: [TreePath: UInt64] = [:]
+            try later.forEachEntry(from: source) { entry in
+                guard let own = missing[entry.path] else { return }
+                present.insert(entry.path)
+                guard own.kind == entry.kind, own.linkTarget == entry.linkTarget else { return }
+                if own == entry || own.sizeBytes == 0 { return missing[entry.path] = nil }
+                guard own.sizeBytes <= entry.sizeBytes, entry.sizeBytes <= budget else { return }
+                budget -= entry.sizeBytes
+                sizes[entry.path] = own.sizeBytes
+            }
+            guard !sizes.isEmpty else { continue }
+            let theirs = try later.hashes(ofStarts: sizes, from: source)
+            for (path, hash) in try hashes(ofStarts: sizes, from: try sourceOf(tree.digest))
+            where theirs[path] == hash {
+                missing[path] = nil
+            }
+        }
+        let paths = missing.keys.sorted()
+        return (paths.filter { !present.contains($0) }, paths.filter(present.contains))
+    }
+
+    /// The hash of so many bytes at the start of each of some files.
+    private func hashes(ofStarts sizes: [TreePath: UInt64], from source: any BlobSource) throws
+        -> [TreePath: BlobDigest]
+    {
+        var hashes: [TreePath: BlobDigest] = [:]
+        var (path, hasher, left) = (TreePath.root, BlobHasher(), 0)
+        var reader = TreeReader(self, source: source)
+        try reader.read(selecting: { sizes[$0.path] != nil }) { piece in
+            switch piece {
+            case .entry(let entry):
+                (path, hasher, left) = (entry.path, BlobHasher(), Int(sizes[entry.path] ?? 0))
+            case .content(let bytes, _):
+                bytes.prefix(left).withUnsafeBytes { hasher.update($0) }
+                left -= min(left, bytes.count)
+                if left == 0 { hashes[path] = hasher.digest() }
+            }
+            return true
+        }
+        return hashes
+    }
+}

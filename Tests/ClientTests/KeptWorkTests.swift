@@ -1,0 +1,240 @@
+import ControlAPI
+import FileTrees
+import Model
+import Testing
+import TreeFixtures
+
+@testable import Client
+
+/// Which of a task's stored trees a file comes from, and what the user is told of the others.
+@Suite(.timeLimit(.minutes(2))) struct KeptWorkTests {
+    private typealias Files = [String: String]
+
+    private static let id = "03bb2cc3-d800-7000-8000-000000000001"
+    private static let early = "2027-01-01T00:00:00.000Z"
+    private static let late = "2027-01-01T01:00:00.000Z"
+
+    private let blobs = MemoryBlobs()
+
+    private func tree(_ files: Files) throws -> TreeView {
+        let folder = try ScratchFolder()
+        for (name, text) in files { try folder.write(text, to: name) }
+        return try withExtendedLifetime(folder) {
+            TreeView(try TreePacker.pack([PackSource(path: folder.path)], into: blobs).tree)
+        }
+    }
+
+    private func checkpoint(
+        _ files: Files, of folders: [String] = ["ckpt"], name: String = "new", token: String = "1.2"
+    ) throws -> CheckpointView {
+        var view = CheckpointView(
+            folder: folders[0], files: try tree(files), time: Self.late, final: true)
+        (view.name, view.folders, view.token) = (name, folders, token)
+        return view
+    }
+
+    /// A task whose second attempt has resumed from the first.
+    private func task(_ state: String, _ checkpoint: CheckpointView) -> TaskView {
+        var task = TaskView(id: Self.id, state: state, command: ["job"], submitted: Self.early)
+        var spec = SpecView(command: task.command)
+        (spec.files, spec.checkpoint) = (FilesView(), checkpoint.folder)
+        (task.spec, task.checkpoint, task.setAside) = (spec, checkpoint, [])
+        task.attempts = [1, 2].map {
+            AttemptView(
+                attempt: $0, token: "1.\($0)", node: "n", state: "failed", exitCode: 1,
+                claimed: nil, started: Self.early, ended: Self.late, reason: "")
+        }
+        task.attempts[1].began = AttemptStartView(checkpoint: Self.late)
+        return task
+    }
+
+    private func ranks(_ files: [Files]) throws -> [RankView] {
+        try files.enumerated().map { number, files in
+            var rank = RankView(rank: number, state: "complete")
+            rank.outputs = OutputsView(files: try tree(files))
+            return rank
+        }
+    }
+
+    private func serve(_ body: (BlobAPI) async throws -> Void) async throws {
+        try await FakeNode.run { [blobs] request, _ in
+            let digest = BlobDigest(String(request.path.dropFirst("/v1/blobs/".count).prefix(71)))
+            guard let bytes = digest.flatMap({ blobs[$0] }) else {
+                return try FakeNode.refusal(404, "not_found")
+            }
+            return .bytes(bytes)
+        } _: { _, connection in
+            try await body(BlobAPI(connection: connection))
+        }
+    }
+
+    /// What an attached run brings home.
+    private func returned(_ task: TaskView) async throws -> Files {
+        let folder = try ScratchFolder()
+        try await serve { api in
+            let files = FileReturn(
+                api: api, isWanted: true, patterns: [], folder: folder.path, catchesSignals: false,
+                records: { nil })
+            #expect(await files.run(for: task) == nil)
+        }
+        return folder.files
+    }
+
+    private func findings(_ task: TaskView) async throws -> [StoppedAttempts.Finding] {
+        var found: [StoppedAttempts.Finding] = []
+        try await serve {
+            found = await StoppedAttempts(api: $0, task: task, waitMax: .seconds(100)).findings()
+        }
+        return found
+    }
+
+    // MARK: Ranks
+
+    @Test func `the checkpoint folders of several ranks come from rank 0's merged ones`()
+        async throws
+    {
+        let merged = ["ckpt/0": "new", "out/1": "new"]
+        var task = task("complete", try checkpoint(merged, of: ["ckpt", "out"]))
+        task.ranks = try ranks([merged, ["ckpt/0": "stale", "out/half": "", "own": "1"]])
+        #expect(try await returned(task) == ["ckpt/0": "new", "out/1": "new", "own": "1"])
+
+        var (partial, unstored, old) = (task, task, task)
+        partial.checkpointRemark = CheckpointWarningView(cause: "rank_zero_only", message: "")
+        unstored.checkpointWarning = CheckpointWarningView(cause: "no_space", message: "")
+        old.setAside = nil
+        for task in [partial, unstored, old] {
+            #expect(try await returned(task)["out/half"] == "")
+        }
+    }
+
+    @Test func `of all of the work folder, only a final checkpoint of the last attempt counts`()
+        async throws
+    {
+        var task = task("complete", try checkpoint(["state": "new"], of: ["."]))
+        task.ranks = try ranks([["state": "new"], ["state": "stale", "own": "1"]])
+        #expect(try await returned(task) == ["state": "new", "own": "1"])
+        var (periodic, earlier) = (task, task)
+        periodic.checkpoint?.final = false
+        earlier.checkpoint?.token = "1.1"
+        for task in [periodic, earlier] {
+            #expect(try await returned(task)["state.task-1"] == "stale")
+        }
+    }
+
+    @Test func `the marks of deleted inputs stay behind`() async throws {
+        let changes = try checkpoint(["state": "1", ".magpie/deleted/input": ""], of: ["."])
+        #expect(try await returned(task("lost", changes)) == ["state": "1"])
+    }
+
+    // MARK: Stopped attempts
+
+    @Test func `a stopped attempt is named for what the outputs lack, and for nothing else`()
+        async throws
+    {
+        var task = task("complete", try checkpoint(["ckpt/2": "2"]))
+        let outputs = ["ckpt/2": "2", "frames/2": "2", "same": "s", "grown": "ab", "rows": "2"]
+        task.outputs = OutputsView(files: try tree(outputs))
+        var first = ["ckpt/1": "1", "same": "s", "grown": "a"]
+        task.attempts[0].outputs = [OutputsView(files: try tree(first))]
+        task.attempts[1].outputs = task.allOutputs
+        #expect(try await findings(task).isEmpty)
+
+        first.merge(["frames/0": "0", "frames/1": "1", "rows": "1"]) { $1 }
+        task.attempts[0].outputs = [OutputsView(), OutputsView(files: try tree(first))]
+        let text =
+            "the outputs lack what attempt 1 wrote outside the checkpoint: 'frames/0' and 1 more, "
+            + "and its version of 'rows'"
+        #expect(try await findings(task) == [.init(text: text, attempt: 1)])
+    }
+
+    @Test func `a file too large to compare counts as different`() throws {
+        let limit = Int(TreeManifest.comparedSizeBytesMax)
+        let earlier = try tree(["log": "a"]).tree().digest
+        for size in [limit, limit + 1] {
+            let later = try tree(["log": String(repeating: "a", count: size)]).tree().digest
+            let found = try TreeManifest(root: earlier, from: blobs)
+                .files(missingFrom: [later], where: { _ in true }, sourceOf: { _ in blobs })
+            #expect(found.absent.isEmpty && found.different.count == size - limit)
+        }
+    }
+
+    @Test
+    func `beside a checkpoint of all files, ignored ones are missing and deleted ones are not`()
+        async throws
+    {
+        var task = task("complete", try checkpoint(["saves/2": "2", "state": "2"], of: ["."]))
+        task.outputs = OutputsView(
+            files: try tree(["saves/2": "2", "state": "2", "frames/2": "2"]))
+        let first = ["saves/1": "1", "state": "1", "scratch": "1", "frames/1": "1"]
+        task.attempts[0].outputs = [OutputsView(files: try tree(first))]
+        #expect(try await findings(task).map { $0.text.hasSuffix(": 'frames/1'") } == [true])
+    }
+
+    @Test func `files that are gone are named if their attempt's progress was kept`() async throws {
+        var task = task("complete", try checkpoint(["ckpt/2": "2"]))
+        task.attempts[0].outputs = [OutputsView(lost: true)]
+        #expect(try await findings(task).map(\.attempt) == [nil])
+        task.attempts[1].began = AttemptStartView(checkpoint: nil)
+        #expect(try await findings(task).isEmpty)
+        let digest = "sha256:" + String(repeating: "0", count: 64)
+        task.attempts[0].outputs = [
+            .init(files: TreeView(digest: digest, sizeBytes: 1, entries: 1))
+        ]
+        #expect(try await findings(task).map { $0.text.contains("was not compared") } == [true])
+    }
+
+    // MARK: Choosing
+
+    private func resumeCommands(_ task: TaskView) -> [String] {
+        var page = StatusPage(task: task, now: .now)
+        page.suspect = SuspectCheckpoint(of: task)
+        return page.checkpointFields.filter { $0.label == "  Resume" }.compactMap(\.value)
+    }
+
+    @Test func `status has a command for each kept folder, and one for a suspect checkpoint`()
+        throws
+    {
+        var task = task("failed", try checkpoint(["ckpt/a": "2"], token: "1.1"))
+        task.previousCheckpoint = try checkpoint(["ckpt/a": "1"], name: "old", token: "1.1")
+        task.setAside = [try checkpoint(["ckpt/a": ""], name: "cut", token: "1.1")]
+        let commands = ["new", "old", "cut"].map { "client retry --from \($0) 000000000001" }
+        #expect(resumeCommands(task) == commands)
+        task.attempts[1].began?.unchanged = true
+        #expect(resumeCommands(task) == commands + [commands[1]])
+        // An attempt whose folder was set aside has changed it.
+        task.setAside?[0].token = "1.2"
+        task.state = "queued"
+        #expect(resumeCommands(task) == commands.map { "\($0) && client cancel 000000000001" })
+    }
+
+    @Test func `an attached run tells once of a remark and of each folder that is set aside`()
+        throws
+    {
+        var task = task("running", try checkpoint(["ckpt/a": "2"]))
+        let notices = CheckpointNotices()
+        _ = notices.lines(about: task)
+        task.setAside = [try checkpoint(["ckpt/a": ""], name: "cut")]
+        task.setAside?[0].message = "why"
+        task.checkpointRemark = CheckpointWarningView(cause: "ranks_differ", message: "they differ")
+        let lines = notices.lines(about: task)
+        #expect(lines.count == 2 && lines[0] == "they differ" && lines[1].contains("as cut: why"))
+        #expect(notices.lines(about: task).isEmpty)
+    }
+
+    @Test func `an older node is asked for no choice that it cannot make`() async throws {
+        var task = task("failed", try checkpoint(["ckpt/a": "2"]))
+        task.checkpoint?.name = nil
+        task.setAside = nil
+        try await serve { api in
+            let failures = [
+                #expect(throws: ClientFailure.self) {
+                    try task.checkpoint(named: "new", api.connection)
+                },
+                #expect(throws: ClientFailure.self) {
+                    try task.outputs(ofAttempt: 1, api.connection)
+                },
+            ]
+            #expect(failures.allSatisfy { $0?.message.contains("upgrade the daemon") == true })
+        }
+    }
+}

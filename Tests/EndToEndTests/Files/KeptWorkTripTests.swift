@@ -1,0 +1,120 @@
+import Foundation
+import Testing
+
+/// What `status` prints about kept work is true, and its commands work as they stand.
+@Suite(
+    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .timeLimit(.minutes(10)))
+struct KeptWorkTripTests {
+    /// `printed TASK LINE LABEL` is the first command with that label below a line of `status`.
+    private static let helpers = #"""
+        printed() { client status "$1" | sed -n "/^$2/,\$s/^  $3: *//p" | head -n 1 | grep .; }
+        shows() { client status "$1" | grep -q "$2"; }
+
+        """#
+
+    private func run(nodes: Int = 1, _ script: String) async throws {
+        try await TestCluster.run(of: nodes) { cluster in
+            let folder = cluster.folder.appendingPathComponent("user")
+            try await UserShell(folder: folder, node: cluster.nodes[0]).run(Self.helpers + script)
+        }
+    }
+
+    @Test func `the frames of an attempt that timed out are named, and cp gets them`() async throws
+    {
+        try await run(
+            #"""
+            render='trap "exit 0" TERM; mkdir -p frames; echo same >settings; echo x >>ckpt/n
+                n=$(wc -l <ckpt/n); [ -z "$0" ] || echo $n >frames/$n; [ $n = 2 ] || { sleep 600 & wait; }'
+            options='--here --checkpoint ckpt --timeout 5s --restart on-failure:3'
+            exits 0 client run --name film $options sh -c "$render" frames
+            said "lack what attempt 1 wrote outside the checkpoint: 'frames/1'; run: client cp --attempt 1"
+            [ "$(ls frames)" = 2 ]
+            eval "$(printed film 'Notice: .*frames/1' Copy)"
+            holds attempt-1/frames/1 1; [ ! -e attempt-1/ckpt ]
+            [ "$(client cp --attempt 1 film:ckpt/n -)" = x ]
+            exits 0 client cp film: all/; said "'frames/1'"
+            exits 1 client cp film:frames/1 .; said 'cp --attempt 1'
+            exits 1 client cp --attempt 3 film: .; said 'keeps no attempt 3'
+            mkdir quiet; cd quiet
+            exits 0 client run --name quiet $options sh -c "$render" ''
+            if said 'outside the checkpoint' || shows quiet ^Notice; then false; fi
+            """#)
+    }
+
+    @Test func `a drain keeps what every rank wrote outside the checkpoint`() async throws {
+        try await run(
+            nodes: 2,
+            #"""
+            client run -d --name pair --nodes 2 --checkpoint ckpt sh -c 'trap "exit 0" TERM; r=$MAGPIE_RANK
+                [ ! -e ckpt/0 ] || { echo second >last$r; exit; }
+                echo $r >ckpt/$r; echo $r >first$r; echo up $r; sleep 600 & wait'
+            await logged pair 'up 0'; await logged pair 'up 1'
+            node=$(client status pair | sed '1,/^RANK/d' | grep -o 'node[12]' | tail -n 1)
+            client nodes drain --deadline 0s $node
+            await shows pair "^Notice: .*will lack what attempt 1 .*'first0' and 1 more"
+            client nodes resume $node; client wait pair
+            eval "$(printed pair 'Notice: .*first0' Copy)"
+            [ "$(ls attempt-1 | xargs)" = 'first0 first1' ]
+            client cp --attempt 1 --rank 1 pair: one/; [ "$(ls one)" = first1 ]
+            """#)
+    }
+
+    @Test func `a checkpoint that does not load leads back to the one before`() async throws {
+        try await run(
+            #"""
+            cat >job <<'END'
+            #!/bin/sh
+            case $(cat ckpt/state) in
+            '') echo good >ckpt/state ;;
+            good) [ -e /s/mended ] && echo resumed && exit; echo bad >ckpt/state ;;
+            esac
+            exit 1
+            END
+            chmod +x job; mkdir "$OWN/s"
+            options="-d --here --checkpoint ckpt -v $OWN/s:/s"
+            two=$(client run $options --restart on-failure:1 ./job); exits 1 client wait $two
+            three=$(client run $options --restart on-failure:2 ./job); exits 1 client wait $three
+            if shows $two 'failed before'; then false; fi
+            again=$(client retry $two); exits 1 client wait $again
+            touch "$OWN/s/mended"
+            for task in $three $again; do
+                resumed=$(eval "$(printed $task 'Notice: .*failed before it changed' Resume)")
+                client wait $resumed; logged $resumed resumed
+            done
+            eval "$(printed $two Previous: Copy)"; holds checkpoint-*/ckpt/state good
+            exits 1 client retry --from 0 $two; said 'keeps no checkpoint 0'
+            exits 1 client cp --from 0 $two: .; said 'keeps no checkpoint 0'
+            """#)
+    }
+
+    @Test
+    func `the command for a running task resumes from a checkpoint that its cancel displaces`()
+        async throws
+    {
+        try await run(
+            #"""
+            id=$(client run -d --checkpoint ckpt --checkpoint-every 1s sh -c '
+                [ ! -e ckpt/n ] || exec cat ckpt/n
+                trap "echo 2 >ckpt/n" USR1; trap "echo 3 >ckpt/n; exit 0" TERM
+                echo 1 >ckpt/n; while :; do sleep 600 & wait; done')
+            await shows $id '^Newest: .* ago'
+            client kill -s USR1 $id; await shows $id ^Previous:
+            resumed=$(eval "$(printed $id Previous: Resume)")
+            client wait $resumed; logged $resumed 1
+            [ "$(client cp $id:ckpt/n -)" = 3 ]
+            """#)
+    }
+
+    @Test func `a member is retried from the checkpoint that status names`() async throws {
+        try await run(
+            #"""
+            array=$(client run -d --array 1-2 --checkpoint ckpt sh -c '
+                [ ! -e ckpt/n ] || exec cat ckpt/n; echo $MAGPIE_ARRAY_INDEX >ckpt/n; exit 1')
+            exits 1 client wait $array
+            exits 1 client retry --from 0 $array; said 'name one'
+            resumed=$(eval "$(printed ${array}_2 Newest: Resume)")
+            client wait $resumed; logged ${resumed}_2 2
+            """#)
+    }
+}
