@@ -33,6 +33,7 @@ package final class ContainerRunner: @unchecked Sendable {
     private let meter = UsageMeter()
     private let work: ContainerWork
     private let checkpoints: ContainerCheckpoints
+    private let workers: ContainerWorkers
     private let unpacked: UnpackedTrees
     private let logs: ContainerLogs
     private let rotator: LogRotator
@@ -75,6 +76,7 @@ package final class ContainerRunner: @unchecked Sendable {
             packer: CheckpointPacker(
                 blobs: blobs, limit: storing, sizeBytesMax: WorkOutputs.sizeBytesMax(in: data)),
             processes: processes)
+        workers = ContainerWorkers(processes: processes)
         watcher = try ContainerWatcher(exits: "\(run)/exits")
         let life: @Sendable (ContainerID) -> ContainerLife = table.life
         let packer = LogPacker(blobs: blobs, limit: storing)
@@ -207,6 +209,7 @@ package final class ContainerRunner: @unchecked Sendable {
         resources.watch?.stop()
         sessions.endAll()
         checkpoints.endAll()
+        workers.forgetAll()
         tell.finish()
         logs.releaseReaders()
         guardian.release()
@@ -352,8 +355,7 @@ package final class ContainerRunner: @unchecked Sendable {
         case .perform(.create(let spec, let devices)): create(paths, spec, devices)
         case .perform(.start): start(paths)
         case .perform(.signal(let signal)): runtime.processes.signal(paths, signal)
-        case .perform(.stop(let own)):
-            runtime.processes.signal(paths, paths.stopSignal(chosen: own))
+        case .perform(.stop(let own)): workers.stop(paths, chosen: own)
         case .perform(.noteEnd(let cause)): paths.note(cause)
         case .perform(.kill): runtime.processes.endAll(paths)
         case .perform(.remove): remove(paths)
@@ -412,6 +414,7 @@ package final class ContainerRunner: @unchecked Sendable {
             return end(paths, .failed(ContainerFailure("\(error)")))
         }
         checkpoints.begin(paths)
+        workers.begin(paths)
         tell.yield((id, .started))
         // A short program may be over by now: its exit file was seen before the start was told.
         if Files.exists(paths.exitFile) { handle(.exitFileAppeared, id) }
@@ -430,6 +433,7 @@ package final class ContainerRunner: @unchecked Sendable {
             watcher.watch(id, log: paths.log, monitor: monitor)
             sessions.adopt(paths)
             checkpoints.begin(paths)
+            workers.begin(paths)
             // It may have ended between the look at the exit file and the watch.
             if Files.exists(paths.exitFile) { enqueue(.exitFileAppeared, id) }
         }
@@ -474,5 +478,6 @@ package final class ContainerRunner: @unchecked Sendable {
         rotator.endReserve(of: id)
         watcher.forget(id)
         checkpoints.end(id)
+        workers.end(id)
     }
 }

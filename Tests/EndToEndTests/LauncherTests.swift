@@ -39,6 +39,14 @@ struct LauncherTests {
         }
     }
 
+    @Test(
+        .enabled(
+            if: FileManager.default.fileExists(atPath: "/usr/bin/mpirun.openmpi"),
+            "needs openmpi-bin"), arguments: [false] + (TestUser.canBeMade ? [true] : []))
+    func `mpirun's workers have their grace period on all nodes`(isRootless: Bool) async throws {
+        try await run(count: 2, isRootless: isRootless) { try await check($0, "grace") }
+    }
+
     @Test(.enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
     func `the helper works on rootless nodes`() async throws {
         try await run(count: 2, isRootless: true) { try await check($0, "helper") }

@@ -11,7 +11,7 @@ import Testing
     .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
 struct CheckpointTests {
     /// A container with checkpoints, whose script stops at each `pause N` until the test lets it go.
-    private struct Job {
+    struct Job {
         let bench: RunnerBench
         let id: ContainerID
         let spec: TaskSpec

@@ -87,6 +87,7 @@ final class RunnerBench: @unchecked Sendable {
         part(ContainerWatcher.self).stop()
         resources.watch?.stop()
         part(ContainerCheckpoints.self).endAll()
+        part(ContainerWorkers.self).forgetAll()
         runner = try RunnerBench.runner(folder, settings)
         runner.arm(until: Instant(nanoseconds: magpie_boottime()) + .seconds(600))
         lock.withLock { seen = [:] }

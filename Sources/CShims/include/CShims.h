@@ -11,6 +11,13 @@ int magpie_spawn(pid_t *pid, const char *path, char *const argv[], char *const e
 /// Opens a descriptor that becomes readable when the process ends; -1 and errno on failure.
 int magpie_pidfd_open(pid_t pid);
 
+/// Makes the calling thread the tracer of a process, which runs on; 0, or -1 and errno.
+int magpie_trace(pid_t pid, int stops_before_exit);
+
+/// Passes a traced process its signals until it exits; its parent is told when the calling thread ends.
+/// Returns the exit code, or 128 plus the signal; -1 if it has stopped before its exit, or is traced no more.
+int magpie_await_traced_exit(pid_t pid);
+
 /// Makes a pipe whose ends are closed in children; 0, or -1 and errno.
 int magpie_pipe(int ends[2]);
 

@@ -7,8 +7,9 @@ import Synchronization
 final class FolderActivity: Sendable {
     /// What one look has found.
     struct Look {
-        /// With the open files set aside.
+        /// With the open files and the logs set aside.
         let survey: FolderSurvey
+        /// A file that a launcher's worker may have been writing when it died is unfinished, too.
         let open: OpenFileRecord
         let mapped: Set<TreePath>
         /// For how long nothing but logs has changed.
@@ -23,6 +24,7 @@ final class FolderActivity: Sendable {
     private struct History {
         var files: [TreePath: OpenFile] = [:]
         var record: OpenFileRecord
+        var growing: GrowingFiles
         /// The last fingerprint, and since when it was seen.
         var unchanged: (fingerprint: BlobDigest, since: ContinuousClock.Instant)?
         /// When a file that was no log was last found to have been closed.
@@ -35,28 +37,36 @@ final class FolderActivity: Sendable {
 
     init(of folder: CheckpointFolder, processes: @escaping @Sendable () -> [pid_t]) {
         (self.folder, self.processes) = (folder, processes)
-        history = Mutex(History(record: folder.openFiles))
+        history = Mutex(History(record: folder.openFiles, growing: GrowingFiles(of: folder)))
     }
 
-    /// Follows the open files, and walks the folder only if there are any; blocks.
-    func glance() {
-        let isIdle = history.withLock { $0.record == OpenFileRecord() }
-        if isIdle, OpenWriters(among: processes(), in: folder).paths.isEmpty { return }
-        _ = try? look()
-    }
+    /// Follows the open files and the growing ones; blocks.
+    func glance() { _ = try? look() }
 
     /// Blocks.
     func look() throws -> Look {
-        try history.withLock { history in
-            let writers = OpenWriters(among: processes(), in: folder)
-            let seenNanoseconds = FolderSurvey.nowNanoseconds
-            let survey = try folder.survey(settingAside: writers.paths)
+        // Not under the lock: a signal that is about to close them does not wait for another walk.
+        let writers = OpenWriters(among: processes(), in: folder)
+        let seenNanoseconds = FolderSurvey.nowNanoseconds
+        return try history.withLock { history in
+            let survey = try history.growing.survey(settingAside: writers.paths)
             let now = ContinuousClock.now
-            var record = follow(survey.setAside, at: now, &history)
-            if record.unfinished != nil { record.seenNanoseconds = seenNanoseconds }
-            if record.unfinished == nil, history.record.unfinished != nil { history.closed = now }
+            let workers = WorkerRecord(of: folder)
+            let open = survey.setAside.filter { writers.paths.contains($0.key) }
+            var record = follow(open, at: now, &history)
+            if record.unfinished != nil {
+                record.seenNanoseconds = seenNanoseconds
+            } else if history.record.unfinished != nil {
+                if Self.wasAbandoned(history.record, survey, workers) {
+                    record.unfinished = history.record.unfinished
+                    record.seenNanoseconds = history.record.seenNanoseconds
+                } else {
+                    history.closed = now
+                }
+            }
             if record != history.record { folder.record(record) }
             history.record = record
+            record.unfinished = record.unfinished ?? Self.interruptedFile(survey, workers)
             if history.unchanged?.fingerprint != survey.fingerprint {
                 history.unchanged = (survey.fingerprint, now)
             }
@@ -68,6 +78,26 @@ final class FolderActivity: Sendable {
                 survey: survey, open: record, mapped: writers.mapped,
                 quietTime: history.closed.map { min(quietTime, now - $0) } ?? quietTime)
         }
+    }
+
+    /// Whether the file that was open may have been closed by a worker's death.
+    private static func wasAbandoned(
+        _ open: OpenFileRecord, _ survey: FolderSurvey, _ workers: WorkerRecord?
+    ) -> Bool {
+        let seen = WallTime(milliseconds: open.seenNanoseconds / 1_000_000)
+        return survey.latestChangeTime <= seen
+            && workers?.firstLoss(affecting: seen, includingAccepted: false) != nil
+    }
+
+    /// The last change, if the folder was not quiet when a worker died.
+    private static func interruptedFile(_ survey: FolderSurvey, _ workers: WorkerRecord?)
+        -> TreePath?
+    {
+        let changed = survey.latestChangeTime
+        guard let loss = workers?.firstLoss(affecting: changed, includingAccepted: false),
+            loss < changed + CheckpointPacker.quietTimeMin
+        else { return nil }
+        return survey.latestChange?.path
     }
 
     /// A file that was replaced, or has shrunk, was reopened.
@@ -89,7 +119,7 @@ final class FolderActivity: Sendable {
             files[path] = OpenFile(status: status, since: since)
             if now - since >= folder.interval {
                 record.logs.insert(path)
-            } else {
+            } else if !history.growing.isLog(path) {
                 record.unfinished = record.unfinished ?? path
             }
         }

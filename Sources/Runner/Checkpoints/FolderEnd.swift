@@ -5,9 +5,11 @@ import Model
 struct FolderEnd {
     /// The folder as it was left, with its logs set aside.
     let survey: FolderSurvey
-    /// Whether the program chose its own end, and so vouches for the folder.
+    /// Whether the program, or its launcher's workers, chose their own end and so vouch for the folder.
+    ///
+    /// A rank in which a launcher only starts workers knows their exit codes only if it stopped them.
     let isTrusted: Bool
-    /// When the program's work was cut short: by the stop, or else by its end; `nil` if unknown.
+    /// When its work was cut short: by the stop, a worker's death or its end; `nil` if unknown.
     let cut: WallTime?
     /// What it may have been writing then; `nil` when the folder is whole.
     let doubtfulFile: TreePath?
@@ -15,24 +17,42 @@ struct FolderEnd {
     init(
         of folder: CheckpointFolder, _ occasion: CheckpointRequest.Occasion, _ paths: ContainerPaths
     ) throws {
-        let open = folder.openFiles
-        survey = try folder.survey(settingAside: open.logs)
-        isTrusted = occasion != .killed
+        let (open, workers) = (folder.openFiles, WorkerRecord(of: folder))
+        var growing = GrowingFiles(of: folder)
+        survey = try growing.survey(settingAside: open.logs)
+        let changed = survey.latestChangeTime
         let stop = folder.stopTime ?? Files.written(paths.endCauseFile)
         let exit = Files.written(paths.exitFile)
-        cut = stop ?? exit
-        doubtfulFile = isTrusted ? nil : Self.interruptedFile(survey, open, stop: stop, exit: exit)
+        let isExitTrusted =
+            switch occasion {
+            case .periodic, .exited: workers?.isExitCodeBlind != true && !RankFolder(paths).isIdle
+            case .failed: workers == nil && (stop == nil || open.unfinished == nil)
+            case .killed: false
+            }
+        isTrusted = isExitTrusted || workers?.vouches(forChangeAt: changed) == true
+        let losses = [workers?.firstLoss(affecting: changed), workers?.unseenLoss]
+        cut = (losses + [stop ?? exit]).compactMap { $0 }.min()
+        // A launcher outlives its workers by seconds, in which the folder is quiet anyway.
+        let quietEnd = workers == nil ? exit : cut
+        doubtfulFile =
+            isTrusted ? nil : Self.interruptedFile(survey, open, cut: cut, quietEnd: quietEnd)
     }
 
     private static func interruptedFile(
-        _ survey: FolderSurvey, _ open: OpenFileRecord, stop: WallTime?, exit: WallTime?
+        _ survey: FolderSurvey, _ open: OpenFileRecord, cut: WallTime?, quietEnd: WallTime?
     ) -> TreePath? {
         guard let (path, nanoseconds) = survey.latestChange else { return nil }
         // A later change may have completed the file; the times below judge that.
         if let file = open.unfinished, nanoseconds <= open.seenNanoseconds { return file }
-        let changed = WallTime(milliseconds: nanoseconds / 1_000_000)
-        guard let exit else { return path }
-        let isQuiet = changed < (stop ?? exit) && changed + CheckpointPacker.quietTimeMin <= exit
-        return isQuiet ? nil : path
+        guard let cut, let quietEnd else { return path }
+        let changed = survey.latestChangeTime
+        return changed < cut && changed + CheckpointPacker.quietTimeMin <= quietEnd ? nil : path
+    }
+}
+
+extension FolderSurvey {
+    /// The time of `latestChange`; 1970 if there is none.
+    var latestChangeTime: WallTime {
+        WallTime(milliseconds: (latestChange?.nanoseconds ?? 0) / 1_000_000)
     }
 }

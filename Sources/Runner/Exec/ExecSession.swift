@@ -187,37 +187,3 @@ final class ExecSession: SessionEndpoint {
         }
     }
 }
-
-/// A process of a container, as the host sees it.
-struct ContainerProcess {
-    let id: pid_t
-    let session: pid_t
-    /// Whether it can still do something.
-    let isAlive: Bool
-
-    init?(_ id: pid_t) {
-        // What follows the name in parentheses: state, parent, group, session.
-        let fields = ProcessUsage.fields(of: Files.text("/proc/\(id)/stat") ?? "")
-        guard fields.count > 3, let session = pid_t(fields[3]) else { return nil }
-        self.id = id
-        self.session = session
-        isAlive = fields[0] != "Z"
-    }
-
-    private var settings: [ArraySlice<UInt8>] {
-        Files.read("/proc/\(id)/environ")?.split(separator: 0) ?? []
-    }
-
-    /// Whether its environment began with this setting somewhere in it.
-    func hasSetting(_ setting: String) -> Bool {
-        settings.contains { $0.elementsEqual(setting.utf8) }
-    }
-
-    /// Whether it shows no environment: as one does that has none, or is just being replaced.
-    var isNameless: Bool { Files.read("/proc/\(id)/environ")?.isEmpty == true }
-
-    /// Whether it belongs to any exec session.
-    var isOfExecSession: Bool {
-        settings.contains { $0.starts(with: "\(ExecSession.mark)=".utf8) }
-    }
-}

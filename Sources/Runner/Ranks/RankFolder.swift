@@ -26,6 +26,7 @@ package struct RankFolder: Sendable {
     private static let target = "/dev/.magpie"
 
     private var mounted: String { "\(directory)/mounted" }
+    private var idleMark: String { "\(directory)/idle" }
     private var taskFile: String { "\(directory)/task" }
     private var rosterFile: String { "\(directory)/roster" }
 
@@ -54,9 +55,15 @@ package struct RankFolder: Sendable {
         var plan = plan
         plan.mountOwn(program, at: ContainerPlan.chunkProgramTarget)
         plan.mountOwn(Files.realPath(mounted), at: Self.target)
-        if rank.isIdle { plan.spec.command = [Item.idle.path, "\(stopSignal)"] }
+        if rank.isIdle {
+            try Files.write([], to: idleMark)
+            plan.spec.command = [Item.idle.path, "\(stopSignal)"]
+        }
         return plan
     }
+
+    /// Whether the container's program is `magpie-idle`, and a launcher in another rank starts its work.
+    var isIdle: Bool { Files.exists(idleMark) }
 
     /// The task and the ranks that the container may reach; `nil` if its task has no launcher.
     package var attempt: (task: TaskID, hosts: RankHosts)? {

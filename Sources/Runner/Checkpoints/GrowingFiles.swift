@@ -1,0 +1,110 @@
+import CShims
+import FileTrees
+import Foundation
+import Glibc
+import Model
+
+/// Finds the logs that are reopened for each entry: files that have only grown for a whole interval.
+///
+/// A file has only grown if its start, and what was its end, are as they were.
+struct GrowingFiles {
+    /// A file as it was last seen.
+    private struct Mark: Codable, Equatable {
+        var inode: UInt64
+        var sizeBytes: UInt64
+        var changedNanoseconds: Int64
+        /// The digest of its first and last bytes, once it has grown.
+        var sample: String?
+    }
+
+    private struct File {
+        var mark: Mark
+        var firstGrowth: ContinuousClock.Instant?
+        var isLog = false
+    }
+
+    /// How many files can be such logs.
+    static let logsMax = 1_024
+    private static let sampleSizeBytes: UInt64 = 16 << 10
+
+    private let folder: CheckpointFolder
+    /// Has the logs' marks, for the final checkpoint and for a later daemon.
+    private let recordFile: String
+    private var files: [TreePath: File] = [:]
+
+    init(of folder: CheckpointFolder) {
+        (self.folder, recordFile) = (folder, "\(folder.records)/logs")
+        let record = try? JSONDecoder().decode(
+            [[UInt8]: Mark].self, from: Data(Files.read(recordFile) ?? []))
+        for (bytes, mark) in record ?? [:] {
+            if let path = TreePath(valid: bytes) { files[path] = File(mark: mark, isLog: true) }
+        }
+    }
+
+    /// Walks the folder, with the logs and some other files set aside; blocks.
+    mutating func survey(settingAside others: Set<TreePath>) throws -> FolderSurvey {
+        let before = logMarks
+        let survey = try folder.survey(settingAside: others.union(before.keys))
+        var (followed, room) = ([TreePath: File](), Self.logsMax - before.count)
+        for (path, status) in survey.setAside.merging(survey.recentFiles, uniquingKeysWith: { $1 })
+        {
+            let file = follow(path, status, mayBecomeLog: room > 0)
+            if file.isLog, before[path] == nil { room -= 1 }
+            followed[path] = file
+        }
+        files = followed
+        let after = logMarks
+        guard after != before else { return survey }
+        let record = Dictionary(uniqueKeysWithValues: after.map { ($0.key.bytes, $0.value) })
+        try? Files.replace(recordFile, with: JSONEncoder().encode(record))
+        return Set(after.keys) == Set(before.keys)
+            ? survey : try folder.survey(settingAside: others.union(after.keys))
+    }
+
+    func isLog(_ path: TreePath) -> Bool { files[path]?.isLog == true }
+
+    private var logMarks: [TreePath: Mark] { files.filter(\.value.isLog).mapValues(\.mark) }
+
+    private func follow(_ path: TreePath, _ status: FileStatus, mayBecomeLog: Bool) -> File {
+        var mark = Mark(
+            inode: status.inode, sizeBytes: status.sizeBytes,
+            changedNanoseconds: status.changedNanoseconds)
+        guard var file = files[path], file.mark.inode == mark.inode,
+            file.mark.sizeBytes <= mark.sizeBytes
+        else { return File(mark: mark) }
+        let hasGrown = file.mark.sizeBytes < mark.sizeBytes
+        guard hasGrown || file.mark.changedNanoseconds != mark.changedNanoseconds else {
+            return file
+        }
+        guard let (old, new) = samples(of: path, file.mark.sizeBytes, mark.sizeBytes),
+            (file.mark.sample ?? old) == old
+        else { return File(mark: mark) }
+        mark.sample = new
+        file.mark = mark
+        guard hasGrown else { return file }
+        let first = file.firstGrowth ?? .now
+        file.firstGrowth = first
+        if mayBecomeLog, ContinuousClock.now - first >= folder.interval { file.isLog = true }
+        return file
+    }
+
+    /// The samples that the file gives if it is taken to end at each of two sizes.
+    private func samples(of path: TreePath, _ old: UInt64, _ new: UInt64) -> (String, String)? {
+        let root = open(folder.work.root, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard root >= 0 else { return nil }
+        defer { close(root) }
+        // The task may have put a link or a pipe in its place.
+        let name = path.bytes.map { CChar(truncatingIfNeeded: $0) } + [0]
+        let file = magpie_open_inside(root, name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW, 0)
+        guard file >= 0 else { return nil }
+        defer { close(file) }
+        func sample(upTo end: UInt64) -> String {
+            let size = min(end, Self.sampleSizeBytes)
+            let parts = [0, end - size].compactMap {
+                Files.read(from: file, offset: $0, limit: Int(size))
+            }
+            return "\(BlobDigest(hashing: Array(parts.joined())))"
+        }
+        return (sample(upTo: old), sample(upTo: new))
+    }
+}

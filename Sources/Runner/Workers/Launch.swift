@@ -1,0 +1,48 @@
+import Glibc
+
+/// The launchers, such as torchrun and mpirun, and their workers among a container's processes.
+struct Launch {
+    /// The topmost processes with a worker's variable.
+    private(set) var workers: Set<pid_t> = []
+    /// Those with such a variable whose parents have died.
+    private(set) var orphans: Set<pid_t> = []
+    /// The processes that have started the workers.
+    private(set) var launchers: Set<pid_t> = []
+    /// Whether there is a launcher, if only by its name: workers may come and go unseen.
+    private(set) var hasLauncher = false
+
+    private static let variables = ["TORCHELASTIC_RUN_ID", "OMPI_COMM_WORLD_RANK", "PMI_RANK"]
+    private static let names = [
+        "mpirun", "mpiexec", "orterun", "prterun", "torchrun", "pt_elastic",
+    ]
+    /// MPICH and Intel MPI put proxies between the launcher and its workers.
+    private static let proxyPrefix = "hydra_"
+
+    /// Asks `/proc`, and ignores what `client exec` has started; blocks.
+    init(in paths: ContainerPaths, _ processes: ContainerProcesses) {
+        let living = processes.all(of: paths).compactMap { ContainerProcess($0) }.filter(\.isAlive)
+        let byID = Dictionary(living.map { ($0.id, $0) }) { first, _ in first }
+        var children = Dictionary(grouping: living, by: \.parent)
+        var pending = living.filter { byID[$0.parent] == nil }
+        let program = paths.program
+        while let process = pending.popLast() {
+            let found = process.variables(among: Self.variables + [ExecSession.mark])
+            if found.isEmpty {
+                hasLauncher = hasLauncher || Self.names.contains(where: process.name.hasPrefix)
+                pending += children.removeValue(forKey: process.id) ?? []
+            } else if found.contains(ExecSession.mark) || process.id == program {
+                continue
+            } else if var launcher = byID[process.parent] {
+                workers.insert(process.id)
+                hasLauncher = true
+                while launchers.insert(launcher.id).inserted,
+                    launcher.name.hasPrefix(Self.proxyPrefix), let above = byID[launcher.parent]
+                {
+                    launcher = above
+                }
+            } else {
+                orphans.insert(process.id)
+            }
+        }
+    }
+}
