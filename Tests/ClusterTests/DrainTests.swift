@@ -101,6 +101,67 @@ extension FileCluster {
         #expect(cluster.starts.count { $0.id.task == task } == 3)
     }
 
+    @Test(arguments: [CheckpointFailure.Cause.noSpace, .tooLarge, .failed, .notCopied])
+    func `a task is not stopped until its checkpoint is safe`(cause: CheckpointFailure.Cause) throws
+    {
+        let cluster = try FileCluster(3, isReadable: true)
+        let attempt = try cluster.launch(FileCluster.checkpointing(on: 1), as: task)
+        if cause == .notCopied {
+            for machine in cluster.machines { machine.storeFailure = "the disk is full" }
+        }
+        try cluster.answerNext(
+            attempt, cause == .notCopied ? .stored(FileCluster.tree(1)) : .notStored(.init(cause)))
+        let count = cluster.checkpointRequests(of: attempt).count
+        let first = try #require(cluster.drain(1, .start(deadline: .zero)))
+        #expect(first.unsaved.map(\.failure.cause) == [cause] && !first.isStalled)
+        #expect(cluster.checkpointRequests(of: attempt).count == count + 1)
+        cluster.run(for: Drain.saveTimeMax)
+        let last = try #require(cluster.drain(1, .status))
+        #expect(last.isStalled && last.unsaved.map(\.task) == [task] && last.unmovable == [task])
+        #expect(!cluster[1].wasTold(attempt.id, .stop(nil)))
+        for machine in cluster.machines { machine.storeFailure = nil }
+        try cluster.answer(attempt, .stored(FileCluster.tree(2)))
+        #expect(cluster[1].wasTold(attempt.id, .stop(nil)))
+        #expect(cluster.drain(1, .status)?.isStalled == false)
+    }
+
+    @Test func `a busy folder holds up no drain, and a forced drain loses a checkpoint`() throws {
+        for (cause, isForced) in [(CheckpointFailure.Cause.busy, false), (.noSpace, true)] {
+            let cluster = try FileCluster(3, isReadable: true)
+            let attempt = try cluster.launch(FileCluster.checkpointing(on: 1), as: task)
+            try cluster.answerNext(attempt, .notStored(.init(cause)))
+            cluster.drain(1, .start(deadline: .zero, isForced: isForced))
+            #expect(cluster[1].wasTold(attempt.id, .stop(nil)))
+        }
+    }
+
+    @Test func `a task is not stopped while no peer could take a copy, though no try has failed`()
+        throws
+    {
+        let cluster = try FileCluster(3, isReadable: true)
+        let attempt = try cluster.launch(FileCluster.checkpointing(on: 1), as: task)
+        for peer in [0, 2] {
+            cluster.tell(peer, .blobs(.usage(usedBytes: 2, budgetBytes: 1)))
+            cluster.tell(peer, .housekeeping)
+        }
+        cluster.run(for: .seconds(2))
+        let report = cluster.drain(1, .start(deadline: .zero))
+        #expect(report?.unsaved.map(\.failure.cause) == [.notCopied])
+        #expect(!cluster[1].wasTold(attempt.id, .stop(nil)))
+    }
+
+    @Test func `an older node gets a report that it can read`() throws {
+        let cluster = try FileCluster(3, older: [2], isReadable: true)
+        var report = DrainReport(unmovable: [task])
+        let released = DrainMessage.report(1, report).encoded
+        report.unsaved = [.init(task: task, failure: .init(.noSpace))]
+        let older = try cluster.node(2) { $0.id }
+        let answer = try cluster.node(0) {
+            DrainStore.Asker.peer(older, 1).answer(report, $0.membership)
+        }
+        #expect("\(answer)" == "\(Action.send(.drain(released[...]), to: older))")
+    }
+
     @Test func `a node that is down or older is refused, with the remedy`() throws {
         let cluster = try FileCluster(4, older: [3], isReadable: true)
         cluster.stop(2)

@@ -54,4 +54,28 @@ struct MaintenanceTests {
             try await expect("health", code: 0, "healthy: Work can start")
         }
     }
+
+    @Test func `a drain names a task whose checkpoint cannot be stored, and leaves it running`()
+        async throws
+    {
+        try await TestCluster.run(of: 2, options: ["--profile", "lan"]) { cluster in
+            let shell = UserShell(
+                folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0])
+            let id = try await shell.run(
+                #"""
+                client run -d --name job --checkpoint ckpt --checkpoint-every 1s sh -c 'truncate -s 2T ckpt/a; sleep 3600'
+                await sh -c 'client status job | grep -q "^Warning: .*too large"'
+                """#)
+            let name = try #require(try await shell.node.status(of: id).node)
+            let other = try #require(cluster.nodes.first { $0.name != name })
+            let result = try await other.client("nodes", "drain", name, "--deadline", "0")
+            #expect(result.code == 1, "\(result.errors)")
+            #expect(result.errors.contains("task \(id): the folder is too large"))
+            #expect(!result.errors.contains("may not run again"))
+            #expect(try await shell.node.status(of: id).attempts.map(\.state) == ["running"])
+            let forced = try await other.client(
+                "nodes", "drain", name, "--deadline", "0", "--force")
+            #expect(forced.code == 0, "\(forced.errors)")
+        }
+    }
 }

@@ -7,6 +7,8 @@ struct DrainWorkload {
     var random: SeededGenerator
     /// Whether the operator's deadlines also stop tasks that may not run again.
     var isForced = false
+    /// The containers that a drain has stopped.
+    var moved: Set<ContainerID> = []
 
     /// Has its own generator, so that a run without drains is the same as ever.
     init(seed: UInt64) {
@@ -77,11 +79,23 @@ extension World {
     /// Only a forced drain stops a task that may not run again.
     func checkMove(of id: ContainerID, on machine: Machine) {
         counts.drainMoves += 1
+        // A restarted daemon repeats the stop.
+        if drains.moved.insert(id).inserted { checkSaved(id, on: machine) }
         guard !drains.isForced, let task = machine.node?.task(id.task), task.token == id.token,
             case let used = task.attempt - task.attempts.count(where: { $0.preemptedFor != nil }),
             !task.spec.runsAgain(after: .loss, AttemptCount(used: UInt32(used), failures: 0))
         else { return }
         checker.fail("\(machine.name) was drained of \(id), which may not run again", at: now)
+    }
+
+    /// Only a forced drain stops a task whose checkpoint is known not to reach two disks.
+    private func checkSaved(_ id: ContainerID, on machine: Machine) {
+        // The warning of a later attempt may be about an earlier one.
+        guard !drains.isForced, let task = machine.node?.task(id.task), task.token == id.token,
+            task.attempt == 1, !task.spec.isPreemptible, let cause = task.checkpointWarning?.cause,
+            [.noSpace, .tooLarge, .failed, .timedOut, .notCopied].contains(cause)
+        else { return }
+        checker.fail("\(machine.name) was drained of \(id), whose checkpoint is not safe", at: now)
     }
 
     /// Nothing runs on a node that records that it is drained.

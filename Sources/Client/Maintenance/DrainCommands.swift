@@ -18,7 +18,9 @@ struct NodesDrainCommand: AsyncParsableCommand {
             on other nodes, or resume there if they have '--checkpoint'. That is not a failure for \
             '--restart on-failure', but it is an attempt for '--max-attempts'. \
             Tasks that may not run again ('--restart never', attached input, \
-            or the last of '--max-attempts') keep running, unless you pass --force.
+            or the last of '--max-attempts') keep running, unless you pass --force. So does a task \
+            whose checkpoint cannot be stored or copied: the node tries for 30 seconds, and then \
+            the command names the task and exits with 1.
 
             Interrupting the command does not undo the drain. Repeat it to wait again, or to set \
             another deadline or reason.
@@ -30,7 +32,11 @@ struct NodesDrainCommand: AsyncParsableCommand {
             "Move the tasks that still run after this time, such as 10m; 0 moves them at once "
                 + "(default: let them finish).", valueName: "duration"))
     var deadline: String?
-    @Flag(help: "At the deadline, also stop tasks that may not run again. They end as lost.")
+    @Flag(
+        help: """
+            At the deadline, also stop tasks that may not run again, which end as lost, and those \
+            whose checkpoints cannot be stored or copied.
+            """)
     var force = false
     @Option(
         help: ArgumentHelp("Note for other operators, shown by 'client nodes'.", valueName: "text"))

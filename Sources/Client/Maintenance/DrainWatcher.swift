@@ -29,6 +29,7 @@ struct DrainWatcher {
         var shown: Set<String> = []
         var lastAnswer = ContinuousClock.now
         while status.state == "draining" {
+            if status.stalled == true { throw DrainWatcher.failure(ofStalled: status) }
             let lines = DrainWatcher.progress(status)
             for line in lines where !shown.contains(line.topic) { Output.error(line.text) }
             shown = Set(lines.map(\.topic))
@@ -98,13 +99,31 @@ struct DrainWatcher {
             let text = "the deadline has passed; stopping \(count(stopping))"
             lines.append((text, prefix + text))
         }
-        guard status.secondsLeft != nil, !status.unmovable.isEmpty else { return lines }
-        let ids = status.unmovable.prefix(idsMax).joined(separator: " ")
+        let unsaved = status.unsaved ?? []
+        for task in unsaved.prefix(idsMax) {
+            let text = "trying to save task \(task.task) before it is stopped: \(task.message)"
+            lines.append(("\(task.task) \(task.cause)", prefix + text))
+        }
+        let last = status.unmovable.filter { id in !unsaved.contains { $0.task == id } }
+        guard status.secondsLeft != nil, !last.isEmpty else { return lines }
+        let ids = last.prefix(idsMax).joined(separator: " ")
         let text =
-            "\(count(status.unmovable.count)) may not run again, and will not be moved: \(ids)"
-            + "\(status.unmovable.count > idsMax ? " ..." : ""); wait, use 'client cancel', or "
+            "\(count(last.count)) may not run again, and will not be moved: \(ids)"
+            + "\(last.count > idsMax ? " ..." : ""); wait, use 'client cancel', or "
             + "repeat this command with --force"
         return lines + [(text, prefix + text)]
+    }
+
+    private static func failure(ofStalled status: DrainStatusView) -> ClientFailure {
+        let unsaved = status.unsaved ?? []
+        let tasks = unsaved.prefix(idsMax).map { "\n  task \($0.task): \($0.message)" }
+        return ClientFailure(
+            "node \(status.node) is not drained: it cannot store or copy the checkpoints of "
+                + "\(count(unsaved.count)), and leaves \(unsaved.count == 1 ? "it" : "them") running"
+                + tasks.joined()
+                + "\nThe node stays draining, and moves a task once its checkpoint is safe. Repeat "
+                + "this command to try again, or add --force to lose the work since the last checkpoint."
+        )
     }
 
     private static func count(_ tasks: Int) -> String { "\(tasks) task\(tasks == 1 ? "" : "s")" }

@@ -35,6 +35,14 @@ package struct DrainReport: Hashable, Sendable {
         case gossip
     }
 
+    /// A task that the deadline does not stop, because its checkpoint would be lost.
+    package struct Unsaved: Hashable, Sendable {
+        /// The task.
+        package let task: TaskID
+        /// Why its checkpoint cannot be stored or copied.
+        package let failure: CheckpointFailure
+    }
+
     /// The drain; `nil` when the node takes work.
     package var drain: NodeDrain?
     /// What the node waits for; `nil` unless it is draining and has something to wait for.
@@ -43,8 +51,12 @@ package struct DrainReport: Hashable, Sendable {
     package var timeLeft: Duration?
     /// How many tasks run on the node.
     package var runningCount = 0
-    /// Up to `unmovableMax` of those that may not run again, so that the deadline does not stop them.
+    /// Up to `unmovableMax` of those that the deadline does not stop: they may not run again, or are unsaved.
     package var unmovable: [TaskID] = []
+    /// Those of `unmovable` that are unsaved.
+    package var unsaved: [Unsaved] = []
+    /// Whether the node has tried for long enough to save them; it still moves one that it can save.
+    package var isStalled = false
     /// How many stored inputs, outputs and logs no other node has taken.
     package var uncopiedCount = 0
 

@@ -106,6 +106,8 @@ package enum NodeMutation: String, MutationSwitch {
     case forgetsDrain
     /// Stops a task at a drain's deadline although it may not run again.
     case movesLastAttempts
+    /// Stops a task at a drain's deadline although its checkpoint cannot be stored or copied.
+    case movesUnsavedTasks
     /// Reports that it is drained while it still holds claims.
     case drainsWithoutWaiting
 }

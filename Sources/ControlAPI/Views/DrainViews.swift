@@ -2,7 +2,7 @@
 package struct DrainRequest: KnownFields, Hashable {
     /// After how many seconds the node moves its running tasks; without it, they may finish.
     package var deadlineSeconds: Double?
-    /// Whether the deadline also stops the tasks that may not run again.
+    /// Whether the deadline also stops the tasks that may not run again, or would lose their checkpoints.
     package var force: Bool?
     /// Why the node is drained, for other operators.
     package var reason: String?
@@ -33,7 +33,7 @@ package struct DrainView: Codable, Hashable, Sendable {
     package var since: String?
     /// When running tasks are moved.
     package var deadline: String?
-    /// Whether the deadline also stops the tasks that may not run again.
+    /// Whether the deadline also stops the tasks that may not run again, or would lose their checkpoints.
     package var force: Bool
 
     /// Makes a view.
@@ -51,6 +51,21 @@ package struct DrainView: Codable, Hashable, Sendable {
 
 /// How far a node has come with its drain, as that node reports it.
 package struct DrainStatusView: Codable, Hashable, Sendable {
+    /// A task that the deadline does not stop, because its checkpoint would be lost.
+    package struct Unsaved: Codable, Hashable, Sendable {
+        /// The task's ID.
+        package var task: String
+        /// Why its checkpoint cannot be stored or copied, as a code.
+        package var cause: String
+        /// The same for people, with a remedy.
+        package var message: String
+
+        /// Makes a view.
+        package init(task: String, cause: String, message: String) {
+            (self.task, self.cause, self.message) = (task, cause, message)
+        }
+    }
+
     /// The node's name.
     package var node: String
     /// `active`, `draining` or `drained`.
@@ -65,8 +80,12 @@ package struct DrainStatusView: Codable, Hashable, Sendable {
     package var secondsLeft: Double?
     /// How many tasks run on the node.
     package var running = 0
-    /// The IDs of some of them that may not run again, so that the deadline does not stop them.
+    /// The IDs of some of them that the deadline does not stop: they may not run again, or are unsaved.
     package var unmovable: [String] = []
+    /// Those of `unmovable` that are unsaved, if there are any.
+    package var unsaved: [Unsaved]?
+    /// With `unsaved`: whether the node has tried for long enough to save them.
+    package var stalled: Bool?
     /// `tasks`, `results`, `quorum`, `files`, `task_table`, `leadership` or `gossip`, while draining.
     package var waitingFor: String?
     /// What switching the node off would cost.
@@ -79,7 +98,7 @@ package struct DrainStatusView: Codable, Hashable, Sendable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case node, state, reason, since, deadline, running, unmovable, warnings
+        case node, state, reason, since, deadline, running, unmovable, unsaved, stalled, warnings
         case secondsLeft = "seconds_left"
         case waitingFor = "waiting_for"
     }

@@ -5,8 +5,9 @@ import Model
 /// Empties this node for maintenance, while it stays a member.
 ///
 /// The node claims nothing, and gives up the lock's leadership. Running tasks finish, or are moved at
-/// the deadline. Then it hands over like a leaving node: the lock confirms its results, and peers
-/// confirm that they have its files and its unfinished tasks. Only then is it drained.
+/// the deadline, if their checkpoints can be kept. Then it hands over like a leaving node: the lock
+/// confirms its results, and peers confirm that they have its files and its unfinished tasks. Only then
+/// is it drained.
 struct Drain: Sendable {
     /// The parts of the node that a drain reads.
     struct Context {
@@ -39,6 +40,9 @@ struct Drain: Sendable {
     private static let lateTransferInterval: Duration = .seconds(60)
     /// How many attempts the drain waits for; a restart then costs one election.
     private static let transfersMax = 5
+    /// How long after the deadline it tries to save tasks, before it tells clients to stop waiting.
+    static let saveTimeMax: Duration = .seconds(30)
+    private static let saveRetryInterval: Duration = .seconds(5)
 
     private var metadata: NodeMetadata
     private let mutation: NodeMutation?
@@ -50,8 +54,11 @@ struct Drain: Sendable {
     /// The drain that the fields below are about.
     private var current: NodeDrain?
     private var deadline: Instant?
-    /// Whether the tasks that ran at the deadline were told to stop.
-    private var hasMoved = false
+    /// When the tasks that ran at the deadline were told to stop.
+    private var moveTime: Instant?
+    /// Those that were not, because their checkpoints would have been lost.
+    private var unsaved: [(id: ContainerID, failure: CheckpointFailure)] = []
+    private var nextSave = Instant.zero
     private var handover = Handover.waiting(until: .zero)
     private var copyRounds = 0
     private var uncopiedCount = 0
@@ -82,7 +89,7 @@ struct Drain: Sendable {
         let askers = store.takeDone()
         guard !askers.isEmpty else { return actions }
         let report = report(context)
-        return actions + askers.map { $0.answer(report) }
+        return actions + askers.map { $0.answer(report, context.membership) }
     }
 
     /// Tells the other members of new metadata, together with the drain.
@@ -106,7 +113,7 @@ struct Drain: Sendable {
     private mutating func follow(_ context: Context) -> [Action] {
         current = store.saved
         var actions = advertise(metadata, in: context.membership)
-        hasMoved = false
+        (moveTime, unsaved, nextSave) = (nil, [], .zero)
         deadline = current?.deadline.map {
             context.now + min(max($0 - context.wall, .zero), DrainCommand.deadlineMax)
         }
@@ -123,12 +130,40 @@ struct Drain: Sendable {
     }
 
     private mutating func moveTasks(_ context: Context) -> [Action] {
-        guard !hasMoved, let deadline, deadline <= context.now else { return [] }
-        hasMoved = true
-        let moved = context.supervisor.claims { $0.mayBeRunning && !isUnmovable($0) }
-        guard !moved.isEmpty else { return [] }
+        guard let deadline, deadline <= context.now, moveTime == nil || !unsaved.isEmpty else {
+            return []
+        }
+        let (isFirst, waiting) = (moveTime == nil, Set(unsaved.map(\.id)))
+        moveTime = moveTime ?? context.now
+        var failures: [ContainerID: CheckpointFailure] = [:]
+        let due = context.supervisor.claims { allocation in
+            guard isFirst || waiting.contains(allocation.id), allocation.mayBeRunning,
+                !isUnmovable(allocation)
+            else { return false }
+            failures[allocation.id] = checkpointObstacle(for: allocation, context)
+            return true
+        }
+        unsaved = due.compactMap { id in failures[id].map { (id, $0) } }
+        var actions = retrySaves(context)
+        for (id, failure) in unsaved where isFirst {
+            let text = "task \(id.task) is not moved, since its checkpoint would be lost"
+            actions.append(.notice(.warning, "\(text): \(failure.message)"))
+        }
+        let moved = due.filter { failures[$0] == nil }
+        guard !moved.isEmpty else { return actions }
         let text = "the drain's deadline has passed: stopping \(counted(moved.count, "task"))"
-        return [.notice(.info, text)] + moved.map { .supervisor(.end($0, because: .drained)) }
+        return actions + [.notice(.info, text)]
+            + moved.map { .supervisor(.end($0, because: .drained)) }
+    }
+
+    /// Later, only the tasks' own intervals try again.
+    private mutating func retrySaves(_ context: Context) -> [Action] {
+        guard !unsaved.isEmpty, nextSave <= context.now, !isStalled(at: context.now) else {
+            return []
+        }
+        nextSave = context.now + Drain.saveRetryInterval
+        return [.timer(.lifecycle(.drain), due: nextSave)]
+            + unsaved.map { .checkpoints(.takeNow($0.id)) }
     }
 
     private mutating func handOver(_ context: Context) -> [Action] {
@@ -197,6 +232,21 @@ struct Drain: Sendable {
             && !allocation.survivesLoss
     }
 
+    /// Why the task's checkpoint would be lost, unless the operator has allowed that.
+    private func checkpointObstacle(for allocation: Allocation, _ context: Context)
+        -> CheckpointFailure?
+    {
+        guard current?.isForced != true, allocation.endCause == nil,
+            !mutation.isOn(.movesUnsavedTasks)
+        else { return nil }
+        return CheckpointObstacles(table: context.replica.table, membership: context.membership)
+            .obstacle(for: allocation)
+    }
+
+    private func isStalled(at now: Instant) -> Bool {
+        !unsaved.isEmpty && moveTime.map { now - $0 >= Drain.saveTimeMax } == true
+    }
+
     /// What keeps the node from knowing that it holds no claim; `nil` when nothing does.
     private func claimsStep(_ context: Context) -> DrainReport.Step? {
         if mutation.isOn(.drainsWithoutWaiting) { return nil }
@@ -228,10 +278,15 @@ struct Drain: Sendable {
         }
         guard store.saved?.isComplete == false else { return report }
         report.timeLeft = deadline.map { max($0 - context.now, .zero) }
-        let unmovable = context.supervisor.claims(where: isUnmovable)
-        report.unmovable = unmovable.prefix(DrainReport.unmovableMax).map {
-            context.replica.table.record($0.task)?.spec.owningTask ?? $0.task
+        func task(of id: ContainerID) -> TaskID {
+            context.replica.table.record(id.task)?.spec.owningTask ?? id.task
         }
+        let unmovable = unsaved.map(\.id) + context.supervisor.claims(where: isUnmovable)
+        report.unmovable = unmovable.prefix(DrainReport.unmovableMax).map(task)
+        report.unsaved = unsaved.prefix(DrainReport.unmovableMax).map {
+            DrainReport.Unsaved(task: task(of: $0.id), failure: $0.failure)
+        }
+        report.isStalled = isStalled(at: context.now)
         switch handover {
         case .waiting, .files:
             report.step = claimsStep(context) ?? (context.trees.hasPeers ? .files : nil)

@@ -4,6 +4,7 @@ import Model
 enum DrainMessage: Equatable {
     /// A client's command for the receiver; repeated under the same number until it is answered.
     case command(UInt64, DrainCommand)
+    /// One with unsaved tasks is only for nodes with `FeatureLevel.release4`.
     case report(UInt64, DrainReport)
     case refusal(UInt64, Refusal)
 
@@ -22,13 +23,17 @@ extension DrainMessage: WireCodable {
             writer.bool(reason != nil)
             if let reason { writer.string(reason) }
         case .report(let number, let report):
-            writer.byte(4)
+            writer.byte(report.unsaved.isEmpty ? 4 : 6)
             writer.varint(number)
             writer.byte(report.step?.rawValue ?? 0)
             DrainMessage.write(report.timeLeft, into: &writer)
             writer.varint(UInt64(report.runningCount))
             writer.list(report.unmovable) { $1.encode(into: &$0) }
             writer.varint(UInt64(report.uncopiedCount))
+            if !report.unsaved.isEmpty {
+                writer.list(report.unsaved) { $1.encode(into: &$0) }
+                writer.bool(report.isStalled)
+            }
             report.drain?.encode(into: &writer)
         case .refusal(let number, let refusal):
             writer.byte(5)
@@ -48,7 +53,7 @@ extension DrainMessage: WireCodable {
             let reason =
                 try reader.bool() ? try reader.string(max: NodeDrain.reasonSizeBytesMax) : nil
             self = .command(number, .start(deadline: deadline, isForced: isForced, reason: reason))
-        case 4:
+        case 4, 6:
             var report = DrainReport(step: DrainReport.Step(rawValue: try reader.byte()))
             report.timeLeft = try DrainMessage.duration(from: &reader)
             report.runningCount = Int(try reader.varint32())
@@ -56,6 +61,13 @@ extension DrainMessage: WireCodable {
                 (reader) throws(CodecError) in try TaskID(from: &reader)
             }
             report.uncopiedCount = Int(try reader.varint32())
+            if kind == 6 {
+                report.unsaved = try reader.list(max: DrainReport.unmovableMax) {
+                    (reader) throws(CodecError) in try DrainReport.Unsaved(from: &reader)
+                }
+                guard !report.unsaved.isEmpty else { throw .notCanonical }
+                report.isStalled = try reader.bool()
+            }
             if reader.remaining > 0 { report.drain = try NodeDrain(from: &reader) }
             self = .report(number, report)
         case 5:
@@ -74,6 +86,20 @@ extension DrainMessage: WireCodable {
     private static func duration(from reader: inout ByteReader) throws(CodecError) -> Duration? {
         guard try reader.bool() else { return nil }
         return .nanoseconds(try reader.varint(max: UInt64(DrainCommand.deadlineMax.nanoseconds)))
+    }
+}
+
+extension DrainReport.Unsaved {
+    fileprivate func encode(into writer: inout ByteWriter) {
+        task.encode(into: &writer)
+        writer.string(failure.cause.rawValue)
+        writer.string(failure.detail)
+    }
+
+    fileprivate init(from reader: inout ByteReader) throws(CodecError) {
+        let (task, limit) = (try TaskID(from: &reader), CheckpointFailure.detailSizeBytesMax)
+        let cause = CheckpointFailure.Cause(rawValue: try reader.string(max: limit)) ?? .failed
+        self.init(task: task, failure: .init(cause, detail: try reader.string(max: limit)))
     }
 }
 

@@ -134,10 +134,16 @@ struct DrainStore: Sendable {
 }
 
 extension DrainStore.Asker {
-    func answer(_ report: DrainReport) -> Action {
+    func answer(_ report: DrainReport, _ membership: Membership) -> Action {
         switch self {
-        case .client(let request): .reply(request, .drain(report))
-        case .peer(let node, let number): .send(drain: .report(number, report), to: node)
+        case .client(let request): return .reply(request, .drain(report))
+        case .peer(let node, let number):
+            var report = report
+            // An older node still names them, as unmovable.
+            if membership.member(node)?.metadata.features ?? .initial < .release4 {
+                report.unsaved = []
+            }
+            return .send(drain: .report(number, report), to: node)
         }
     }
 

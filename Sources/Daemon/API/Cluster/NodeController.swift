@@ -151,6 +151,14 @@ extension DrainStatusView {
         (reason, since, deadline) = (drain?.reason, drain?.since, drain?.deadline)
         secondsLeft = report.timeLeft.map { ($0.seconds * 1_000).rounded(.up) / 1_000 }
         running = report.runningCount
+        if !report.unsaved.isEmpty {
+            unsaved = report.unsaved.map {
+                Unsaved(
+                    task: "\($0.task)", cause: $0.failure.cause.rawValue,
+                    message: $0.failure.message)
+            }
+            stalled = report.isStalled
+        }
         waitingFor = report.step.map {
             switch $0 {
             case .tasks: "tasks"
