@@ -42,6 +42,19 @@ import Testing
         #expect(mended.checkpoint?.tree == tree(2) && mended.checkpointWarning == nil)
     }
 
+    @Test(arguments: [false, true])
+    func `a desk is stored every ten seconds, whatever its interval`(isDesk: Bool) throws {
+        let (cluster, attempt, _) = try running {
+            $0.checkpoint?.interval = CheckpointSpec.intervalDefault
+            $0.checkpoint?.isDesk = isDesk
+        }
+        for count in 1...2 {
+            cluster.run(for: .seconds(11))
+            try #require(cluster.checkpointRequests(of: attempt).count == (isDesk ? count : 0))
+            if isDesk { try cluster.answer(attempt, .unchanged) }
+        }
+    }
+
     @Test func `a lone node records with one copy, and an unchanged folder adds nothing`() throws {
         let (cluster, attempt, _) = try running(nodes: 1)
         try cluster.save(1, in: attempt)

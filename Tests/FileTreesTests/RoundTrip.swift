@@ -48,7 +48,12 @@ final class RoundTrip {
     }
 
     /// Merges the task's changes, as a new client process would.
-    func fetch(_ adjust: (inout MergeOptions) throws -> Void = { _ in }) throws {
+    ///
+    /// With a history it takes only what is new, unless `isWhole`, and withdraws what is gone.
+    func fetch(
+        after history: MergeHistory? = nil, isWhole: Bool = false,
+        _ adjust: (inout MergeOptions) throws -> Void = { _ in }
+    ) throws {
         // A file that is downloaded in the clock tick in which it was written is not recorded.
         scratch.settle()
         let outputs = try store.pack(scratch["node/work"]) {
@@ -65,13 +70,22 @@ final class RoundTrip {
             case .replaced(let path, _): lines.append("replaced \(path)")
             case .untouched(let path, let kind, _): lines.append("\(kind) \(path)")
             case .dangling(let path, _): lines.append("dangling \(path)")
+            case .withdrawn(let path, _): lines.append("withdrawn \(path)")
             case .backdated: lines.append("backdated")
             }
         }
+        let changes = try history?.changes(
+            in: TreeManifest(root: outputs.tree.digest, from: store.blobs), from: store.blobs,
+            isWanted: { _ in true }, isDue: { _ in isWhole })
+        options.history = history
+        options.isExcluded = { changes?.paths.contains($0) == false }
         try adjust(&options)
         defer { notes = lines.map { $0.replacing(scratch["here/"], with: "") } }
         try TreeUnpacker.merge(
             outputs.tree.digest, from: store.blobs, into: scratch["here"], options: options)
+        for path in changes?.gone ?? [] {
+            try history?.withdraw(path, from: scratch["here"], keeps: true, options)
+        }
     }
 
     /// A whole run.

@@ -15,12 +15,13 @@ final class CheckpointNotices: Sendable {
             guard let began = attempt.began,
                 attempt.attempt > 1 || began.checkpoint != nil || began.caveat != nil
             else { return nil }
-            return (
-                attempt.token, "attempt \(attempt.attempt) began \(CheckpointText.start(began))"
-            )
+            let start = task.isPlainDesk ? DeskText.start(began) : CheckpointText.start(began)
+            return (attempt.token, "attempt \(attempt.attempt) began \(start)")
         }
         if let warning = task.checkpointWarning {
-            news.append(("\(task.attempt) \(warning.cause)", CheckpointText.warning(warning)))
+            let line =
+                task.isPlainDesk ? DeskText.warning(warning) : CheckpointText.warning(warning)
+            news.append(("\(task.attempt) \(warning.cause)", line))
         }
         if let remark = task.checkpointRemark { news.append((remark.cause, remark.message)) }
         for folder in (task.setAside ?? []).reversed() {

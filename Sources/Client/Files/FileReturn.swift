@@ -15,6 +15,8 @@ struct FileReturn: Sendable {
     /// Whether signals are caught, which cannot be undone.
     var catchesSignals = true
     var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
+    /// The downloads that were made while the task ran, if it is a desk.
+    var desk: DeskFiles?
 
     /// The command that copies all files of a task to the current folder.
     static func command(for task: String) -> String { "client cp \(task): ." }
@@ -71,7 +73,7 @@ struct FileReturn: Sendable {
         async throws
     {
         let download = TreeDownload(
-            api: api, tree: tree.digest, task: task, cache: cache, records: records)
+            api: api, tree: tree.digest, task: task, cache: cache, records: records, desk: desk)
         if catchesSignals { download.interruption.begin() }
         try await download.read { manifest, source in
             let selection = try FileSelection(

@@ -21,6 +21,7 @@ final class LocalMerge {
     }
 
     private let task: String
+    private let author: String
     private let origins: FileOrigins
     private let replacedFiles = ReplacedFiles()
     private var edit: FileOrigins.Edit?
@@ -28,6 +29,7 @@ final class LocalMerge {
 
     private var replaced = Examples()
     private var replacedFolder = ""
+    private var withdrawn = Examples()
     private var dangling = Examples()
     private var untouched: [TreePath: String] = [:]
     private var isBackdated = false
@@ -36,8 +38,9 @@ final class LocalMerge {
     /// How many untouched folders get a line; one more says that there are others.
     private static let untouchedCountMax = 10
 
-    init(of task: String, records: UploadCacheFolder?) {
-        self.task = task
+    /// The files of an `author`, by default the task, take the place of its own earlier ones.
+    init(of task: String, records: UploadCacheFolder?, author: String? = nil) {
+        (self.task, self.author) = (task, author ?? task)
         origins = records?.origins(for: task) ?? FileOrigins()
     }
 
@@ -51,7 +54,7 @@ final class LocalMerge {
         var options = selection.mergeOptions
         options.origins = origins
         options.replaced = replacedFiles
-        options.author = task
+        options.author = author
         options.note = { [self] in add($0) }
         if hasEnded {
             searchEdit(in: selection.subpath.isRoot ? destination : ".")
@@ -80,6 +83,10 @@ final class LocalMerge {
             lines.append(
                 "client: replaced \(replaced.text); the old \(versions) in \(replacedFolder)")
         }
+        if withdrawn.count > 0 {
+            lines.append(
+                "client: moved \(withdrawn.text), which the task has removed, to \(replacedFolder)")
+        }
         if dangling.count > 0 {
             let links = dangling.count == 1 ? "a link came" : "links came"
             lines.append(
@@ -92,7 +99,7 @@ final class LocalMerge {
                     + "are dated before it, and make will rebuild what depends on it")
         }
         (replaced, dangling, untouched) = (Examples(), Examples(), [:])
-        (isBackdated, omitsGit) = (false, false)
+        (withdrawn, isBackdated, omitsGit) = (Examples(), false, false)
         return lines
     }
 
@@ -118,6 +125,9 @@ final class LocalMerge {
         switch note {
         case .replaced(let path, let folder):
             replaced.add(Self.shown(path))
+            replacedFolder = Self.shown(folder)
+        case .withdrawn(let path, let folder):
+            withdrawn.add(Self.shown(path))
             replacedFolder = Self.shown(folder)
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
         case .backdated: isBackdated = true

@@ -12,6 +12,8 @@ struct TreeDownload: Sendable {
     /// The upload cache of the destination, which learns of the files that are written.
     var cache: UploadCache?
     var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
+    /// The earlier downloads that this one continues, if the task is a desk.
+    var desk: DeskFiles?
     let interruption = Interruption()
 
     /// How many kept files get a message of their own.
@@ -38,20 +40,24 @@ struct TreeDownload: Sendable {
     func merge(_ selection: FileSelection, from source: BlobDownloader, into destination: String)
         throws
     {
-        let bar = ProgressBar("downloading", totalBytes: selection.sizeBytes)
-        let local = LocalMerge(of: task.id, records: records())
+        let local = desk?.local ?? LocalMerge(of: task.id, records: records())
+        var options = local.options(for: selection, into: destination, hasEnded: task.isTerminal)
+        let sizeBytes = try desk?.narrow(&options, to: self, source) ?? selection.sizeBytes
+        // While a desk runs, the terminal is its program's.
+        let bar =
+            desk == nil || task.isTerminal ? ProgressBar("downloading", totalBytes: sizeBytes) : nil
         defer {
-            bar.finish()
+            bar?.finish()
             local.report()
         }
         var conflictCount = 0
-        var options = local.options(for: selection, into: destination, hasEnded: task.isTerminal)
         options.unchangedSinceNanoseconds = TreeDownload.nanoseconds(of: task.id)
         options.force = force
         options.cache = cache
-        options.progress = { bar.update(doneBytes: $0.sizeBytes) }
+        options.progress = { bar?.update(doneBytes: $0.sizeBytes) }
         options.isCanceled = { interruption.signal != nil }
         options.conflict = { conflict in
+            guard desk?.isNews(conflict) != false else { return }
             conflictCount += 1
             if conflictCount <= Self.conflictsShownMax { Output.error(Self.message(conflict)) }
         }

@@ -90,7 +90,11 @@ enum Output {
 
     /// Writes one line to standard error, with its control characters escaped.
     static func error(_ text: String) {
-        LiveLine.whileHidden { write((TerminalText.escaped(text) + "\n").utf8, to: 2) }
+        var settings = termios()
+        // A raw terminal does not return its cursor, which a program may have left anywhere.
+        let isRaw = tcgetattr(2, &settings) == 0 && settings.c_oflag & tcflag_t(OPOST) == 0
+        let line = TerminalText.escaped(text)
+        LiveLine.whileHidden { write((isRaw ? "\r\n\(line)\r\n" : line + "\n").utf8, to: 2) }
     }
 }
 

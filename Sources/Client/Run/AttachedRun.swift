@@ -26,6 +26,8 @@ struct AttachedRun {
         let checkpoints = CheckpointNotices()
         let isUrgent = typing != nil || task.ranks?.count == 1
         let lines = LogLines(isTagged: isTagged, urgentRank: isUrgent ? 0 : nil)
+        let desk = submission.desk(of: task)
+        let following = Task { [task] in await desk?.follow(task.id) }
         let ending: Attachment.Ending
         do {
             ending = try await Attachment(
@@ -34,15 +36,17 @@ struct AttachedRun {
                 announcedWait: task.waiting, checkpoints: checkpoints
             ).follow()
         } catch {
-            throw await failure(after: error)
+            await Self.end(following)
+            throw await failure(after: error, desk)
         }
+        await Self.end(following)
         terminal?.restore()
         interrupts.stop()
         typing?.end()
         if let ended = ending.task { FileNotices.show(ended) }
         if let ended = ending.task { checkpoints.show(of: ended) }
         var fileCode: Int32?
-        if let ended = ending.task { fileCode = await submission.fileReturn.run(for: ended) }
+        if let ended = ending.task { fileCode = await returnFiles(of: ended, desk) }
         if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }
         if let gap = ending.gap { Output.error("client: \(gap)") }
         guard let ended = ending.task else { return }
@@ -51,6 +55,19 @@ struct AttachedRun {
         await NetworkHint.show(for: ended, connection)
         await waitForSecondCopy(of: ended)
         throw ExitCode(code == 0 ? fileCode ?? 0 : code)
+    }
+
+    private static func end(_ following: Task<Void?, Never>) async {
+        following.cancel()
+        _ = await following.value
+    }
+
+    /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
+    private func returnFiles(of ended: TaskView, _ desk: Desk?) async -> Int32? {
+        let code = await desk?.finish(ended)
+        var files = submission.fileReturn
+        files.desk = desk?.files
+        return await files.run(for: ended) ?? code
     }
 
     /// Waits up to two seconds for the copy of the outputs, since a script may switch the node off next.
@@ -65,17 +82,16 @@ struct AttachedRun {
     }
 
     /// Stops the task if its output cannot be written, and still fetches its files.
-    private func failure(after error: any Error) async -> any Error {
+    private func failure(after error: any Error, _ desk: Desk?) async -> any Error {
         // Who reads the output may have been ended by the same signal.
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()
-        let files = submission.fileReturn
-        if files.isWanted {
+        if submission.fileReturn.isWanted {
             terminal?.restore()
             var waiter = TaskWaiter(of: [task], connection)
             if isHungUp || Output.failure != nil, let ended = try? await waiter.end(of: task.id) {
                 interrupts.stop()
-                _ = await files.run(for: ended)
+                _ = await returnFiles(of: ended, desk)
             } else {
                 Output.error(
                     "client: to get the task's files, run: \(FileReturn.command(for: task.id))")

@@ -37,6 +37,16 @@ struct FileSubmission {
             cache: plan.mirrorsFolder ? cache : nil)
     }
 
+    /// What brings the task's files back while it runs, if it was submitted as a desk.
+    func desk(of task: TaskView) -> Desk? {
+        guard request.spec.desk == true else { return nil }
+        let files = DeskFiles(
+            of: task.id, inputs: request.spec.files?.inputs,
+            patterns: plain.spec.files?.download ?? [],
+            namedFolders: plain.spec.checkpointFolders, records: UploadCacheFolder())
+        return Desk(api: api, files: files, cache: fileReturn.cache)
+    }
+
     /// Uploads the files and the entries, if there are any; no task exists before `submit`.
     mutating func upload(caches: @autoclosure () -> UploadCacheFolder?) async throws {
         try await uploadFiles(caches: caches())
@@ -97,6 +107,21 @@ struct FileSubmission {
         {
             (omission, request) = (failure.message, plain)
             return try await submit()
+        }
+    }
+
+    /// Submits the task as a desk; a cluster that refuses only that runs it without.
+    mutating func submitDesk() async throws -> SubmitReply {
+        request.spec.desk = true
+        do {
+            return try await submit()
+        } catch let failure as ClientFailure where [400, 409].contains(failure.refusal?.status) {
+            request.spec.desk = nil
+            let reply = try await submit()
+            Output.error(
+                "client: files come back only when the task ends, and are lost if it moves, since "
+                    + "some nodes run a version before 0.4.0; upgrade the daemon on every node")
+            return reply
         }
     }
 

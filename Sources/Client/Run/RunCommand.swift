@@ -17,7 +17,8 @@ struct RunCommand: AsyncParsableCommand {
             that were sent. A local program that is named by a relative path, such as ./job.sh, \
             is sent along without any option. Files come back when the task ends, also if it \
             failed; a local file that you changed meanwhile is kept. After --detach, get them \
-            with 'client cp'.
+            with 'client cp'. With --here and --publish or --tty, files that are saved also come \
+            back while the task runs, and its next attempt starts with them.
 
             With --with or --with-env, installed folders such as a Python environment go along. \
             They are sent once, and nothing is installed on the nodes.
@@ -109,7 +110,8 @@ struct RunCommand: AsyncParsableCommand {
                 ? nil
                 : SignalForwarder(
                     task: id, runsAgain: runsAgain, isArray: array.isGiven, terminal: terminal)
-            let reply = try await submission.submit()
+            let isDesk = Desk.isWanted(by: self, spec)
+            let reply = try await isDesk ? submission.submitDesk() : submission.submit()
             idFile?.write(reply.task.id)
             if let notice = reply.notice { Output.error("client: \(notice)") }
             if let start = StartTime.notice(for: spec, now: .now) {

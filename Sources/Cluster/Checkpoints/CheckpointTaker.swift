@@ -72,7 +72,7 @@ struct CheckpointTaker: Sendable {
     mutating func begin(_ id: ContainerID, _ spec: TaskSpec, at now: Instant) -> [Action] {
         guard attempts[id] == nil, let attempt = attempt(spec) else { return [] }
         attempts[id] = attempt
-        return [.timer(.checkpoints(.interval(id)), due: now + attempt.spec.interval)]
+        return [.timer(.checkpoints(.interval(id)), due: now + attempt.spec.pace)]
     }
 
     /// Takes a periodic checkpoint without waiting for the interval.
@@ -105,7 +105,7 @@ struct CheckpointTaker: Sendable {
             return []
         }
         attempts[id]?.isDue = true
-        let next = Action.timer(.checkpoints(timer), due: context.now + attempt.spec.interval)
+        let next = Action.timer(.checkpoints(timer), due: context.now + attempt.spec.pace)
         if case .storing(let since) = attempt.step,
             context.now - since > attempt.spec.interval + storeWait
         {

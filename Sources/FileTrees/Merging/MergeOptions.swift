@@ -8,6 +8,10 @@ package struct MergeOptions {
     package var origins = FileOrigins()
     /// Takes the local files whose content may exist nowhere else.
     package var replaced = ReplacedFiles()
+    /// Whether it also takes those that were sent or downloaded.
+    package var keepsAllReplaced = false
+    /// What earlier merges by the same author have brought; it learns of this one.
+    package var history: MergeHistory?
     /// Names the task or chunk that wrote the tree: its files take the place of its own earlier ones.
     package var author = ""
     /// The paths that the user asked for; a `LocalOnlyFolder` that holds one is written to.
@@ -66,6 +70,8 @@ package struct MergeConflict: Hashable, Sendable {
 package enum MergeNote: Hashable, Sendable {
     /// A local file or link was replaced, and its old version is below this folder.
     case replaced(String, keptIn: String)
+    /// A file or link that the task no longer has was moved below this folder.
+    case withdrawn(String, keptIn: String)
     /// A local folder was left as it is, without the tree's entries at that path.
     case untouched(String, LocalOnlyFolder, TreePath)
     /// A link was written that leads to nothing on this machine.

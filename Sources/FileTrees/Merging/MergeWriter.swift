@@ -1,5 +1,6 @@
 import CShims
 import Glibc
+import Model
 
 /// Writes a tree into a folder that holds a user's files, and loses none of them.
 ///
@@ -13,6 +14,14 @@ final class MergeWriter {
         let name: [UInt8]
         /// Its access, if the umask has not settled that.
         let access: LocalAccess?
+        /// Reads a file's content or a link's target, if there is a history.
+        var hasher: BlobHasher?
+
+        var content: MergeHistory.Content? {
+            hasher.map {
+                .init(digest: $0.digest(), sizeBytes: new.sizeBytes, mode: new.entry.mode)
+            }
+        }
     }
 
     private let options: MergeOptions
@@ -67,8 +76,10 @@ final class MergeWriter {
             } else {
                 current = try begin(entry, named: name, in: parent)
             }
+            if current == nil { options.history?.noteMerged(entry.path) }
         case .content(let bytes, let extent):
             try current?.new.write(bytes)
+            current?.hasher?.update(Array(bytes))
             cache?.add(extent)
         }
     }
@@ -124,6 +135,7 @@ final class MergeWriter {
             let mode = LocalAccess.creationMode(for: entry.mode) | 0o700
             var created = try parent.create(entry, named: name, mode: mode)
             created?.closing = .settle(entry)
+            if created != nil { options.history?.noteCreated(entry.path, named: name) }
             return created
         }
         if let created = try create(name) { return created }
@@ -141,6 +153,11 @@ final class MergeWriter {
                 parent.file.remove(FileName(name))
                 if let created = try create(name) { return created }
             }
+        }
+        if let other = options.history?.createdName(of: entry.path),
+            parent.file.status(of: FileName(other))?.kind == .folder
+        {
+            return try parent.open(entry, named: other)
         }
         for other in namesBeside(name) {
             guard let created = try create(other) else { continue }
@@ -173,9 +190,11 @@ final class MergeWriter {
         }
         let access = LocalAccess(of: entry, replacing: name, in: parent, options.origins)
         let mode = access == nil ? LocalAccess.creationMode(for: entry.mode) : 0o600
+        var hasher = options.history == nil ? nil : BlobHasher()
+        hasher?.update(entry.linkTarget)
         return Incoming(
             new: try NewEntry(entry, in: parent, named: .temporary(), mode: mode), name: name,
-            access: access)
+            access: access, hasher: hasher)
     }
 
     private func complete(_ incoming: Incoming) throws(FileTreeError) {
@@ -186,22 +205,38 @@ final class MergeWriter {
 
     private func placeCurrent() throws(FileTreeError) {
         guard let incoming = current.take() else { return }
+        try place(incoming)
+        options.history?.noteMerged(incoming.new.entry.path, incoming.content)
+    }
+
+    private func place(_ incoming: Incoming) throws(FileTreeError) {
         let (new, name) = (incoming.new, incoming.name)
-        let target = FileName(name)
+        let (target, path) = (FileName(name), new.entry.path)
         let local = new.folder.file.status(of: target)
         var isOnlyCopy = false
         if let local {
+            let isFree = mayReplace(local)
+            // The user has gone on from this very version.
+            if !isFree, let earlier = options.history?.content(of: path),
+                earlier == incoming.content
+            {
+                return result.identicalCount += 1
+            }
             guard local.kind == new.entry.kind || givesWay(local, named: name) else {
                 return try placeBeside(incoming, .differentKind)
             }
-            guard mayReplace(local) else {
+            let isEarlier =
+                !isFree && !written.contains(local.fingerprint)
+                && options.history?.wasMerged(local, named: target, in: new.folder.file, as: path)
+                    == true
+            guard isFree || isEarlier else {
                 guard new.isIdentical(to: target, status: local) else {
                     return try placeBeside(incoming, .changedLocally)
                 }
                 return result.identicalCount += 1
             }
-            isOnlyCopy =
-                !options.origins.isKnown(local) && !new.isIdentical(to: target, status: local)
+            let isKnown = !options.keepsAllReplaced && (isEarlier || options.origins.isKnown(local))
+            isOnlyCopy = !isKnown && !new.isIdentical(to: target, status: local)
         }
         try complete(incoming)
         guard try replace(local, at: name, by: new, keeps: isOnlyCopy) else {

@@ -1,4 +1,4 @@
-/// What a user should know about a checkpoint of several ranks that was stored.
+/// What a user should know about a checkpoint that was stored.
 package struct CheckpointRemark: Hashable, Sendable {
     /// The causes; their raw values are stored.
     package enum Cause: String, Hashable, Sendable, CaseIterable {
@@ -6,11 +6,13 @@ package struct CheckpointRemark: Hashable, Sendable {
         case ranksDiffer = "ranks_differ"
         /// A rank ran under an older release, so its files are missing.
         case rankZeroOnly = "rank_zero_only"
+        /// A desk was stored with its named folders as they were in the checkpoint before.
+        case folderKept = "folder_kept"
     }
 
     /// The cause.
     package let cause: Cause
-    /// The path or the nodes; for people.
+    /// The path, the nodes or the reason; for people.
     package let detail: String
 
     /// Describes a remark.
@@ -28,6 +30,8 @@ package struct CheckpointRemark: Hashable, Sendable {
         case .rankZeroOnly:
             "the checkpoint has only the files of rank 0, because the attempt began under an older "
                 + "release on \(detail); upgrade all nodes"
+        case .folderKept:
+            "the last changes in the folder of --checkpoint were not stored: \(detail)"
         }
     }
 }

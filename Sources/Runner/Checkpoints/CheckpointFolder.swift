@@ -6,7 +6,7 @@ import Model
 /// With an overlay at `/work`, every change shows in the upper folder, so that is what is watched.
 struct CheckpointFolder: Sendable {
     let work: WorkFolder
-    private let scope: CheckpointScope
+    private var scope: CheckpointScope
     let interval: Duration
     /// Where the container has `/work`, with all links resolved.
     let mountPoint: String
@@ -61,6 +61,15 @@ struct CheckpointFolder: Sendable {
 
     /// Whether the rest of `/work` is stored beside those.
     var isDesk: Bool { scope.isDesk }
+
+    /// Those of a desk's folders that are judged as a whole; `nil` if it has none.
+    var namedPart: CheckpointFolder? {
+        scope.refusedPart.map { named in
+            var part = self
+            part.scope = named
+            return part
+        }
+    }
 
     /// Whether a path belongs to the checkpoint, unless ignore rules leave it out.
     func contains(_ other: TreePath) -> Bool { scope.contains(other) }

@@ -48,6 +48,7 @@ struct CheckpointPacker: Sendable {
     func storeFinal(
         _ folder: CheckpointFolder, _ request: CheckpointRequest, _ paths: ContainerPaths
     ) throws -> CheckpointResult {
+        if let desk = DeskPacker(folder, self) { return try desk.storeFinal(request, paths) }
         let end = try FolderEnd(of: folder, request.occasion, paths)
         guard request.step == .whole else {
             let moves = FolderJournal.savedMoves(of: folder)
@@ -76,6 +77,11 @@ struct CheckpointPacker: Sendable {
 }
 
 extension CheckpointFailure {
+    /// Names the file for which a folder is not quiet.
+    static func busy(_ file: TreePath, _ what: String) -> CheckpointFailure {
+        CheckpointFailure(.busy, detail: "\(FileTreeError.quoted("\(file)")) \(what)")
+    }
+
     /// Names the cause of an error from reading or storing a folder.
     init(_ error: any Error, in work: WorkFolder) {
         if let failure = error as? CheckpointFailure {

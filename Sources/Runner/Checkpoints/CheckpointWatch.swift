@@ -41,6 +41,8 @@ final class CheckpointWatch: @unchecked Sendable {
     private let activity: FolderActivity
     /// Only for a rank.
     private let journal: FolderJournal?
+    /// Takes the place of `activity` for a desk.
+    private let desk: DeskWatch?
     private let isEnded = Atomic(false)
     private let queue = DispatchQueue(label: "magpie.checkpoint")
     /// Guarded by `queue`, like the rest.
@@ -57,6 +59,7 @@ final class CheckpointWatch: @unchecked Sendable {
     ) {
         (self.folder, self.paths, self.packer) = (folder, paths, packer)
         activity = FolderActivity(of: folder, processes: processes)
+        desk = DeskPacker(folder, packer).map { DeskWatch($0, processes: processes) }
         let isRank = PartPacker(folder: folder, blobs: packer.blobs).isPrepared
         journal = isRank ? FolderJournal(of: folder) : nil
         quietTime = max(CheckpointPacker.quietTimeMin, min(folder.interval / 30, Self.quietTimeMax))
@@ -88,8 +91,8 @@ final class CheckpointWatch: @unchecked Sendable {
         guard folder.stopTime == nil else { return }
         defer { if isStop { folder.recordStop() } }
         let isDone = DispatchSemaphore(value: 0)
-        DispatchQueue(label: "magpie.checkpoint-glance").async { [activity] in
-            activity.glance()
+        DispatchQueue(label: "magpie.checkpoint-glance").async { [self] in
+            glance()
             isDone.signal()
         }
         _ = isDone.wait(timeout: .now() + Self.signalDelayMax)
@@ -122,7 +125,8 @@ final class CheckpointWatch: @unchecked Sendable {
     private func tick() {
         nextTick.take()?.cancel()
         let start = ContinuousClock.now
-        var pause = min(folder.interval / 20, Self.pauses.upperBound)
+        var pause = min(
+            folder.interval / 20, desk == nil ? Self.pauses.upperBound : DeskWatch.pause)
         guard !isEnded.load(ordering: .relaxed) else { return }
         if let request, !isStopping {
             switch step(for: request) {
@@ -135,7 +139,9 @@ final class CheckpointWatch: @unchecked Sendable {
             case .answer(let result): self.request.take()?.answer(result)
             }
         } else if !isStopping {
-            activity.glance()
+            glance()
+        } else if paths.program != nil {
+            desk?.glance(isStopping: true)
         }
         let rest = min(
             (ContinuousClock.now - start) * Self.pausePerLookTime, Self.pauses.upperBound)
@@ -145,14 +151,25 @@ final class CheckpointWatch: @unchecked Sendable {
         queue.asyncAfter(deadline: .now() + .nanoseconds(Int(delay.nanoseconds)), execute: next)
     }
 
+    private func glance() {
+        if let desk { desk.glance() } else { activity.glance() }
+    }
+
     private func step(for request: Request) -> Step {
         do {
+            if let desk {
+                let result = try desk.store(
+                    previous: request.previous, quietTime: quietTime,
+                    isCanceled: { [self] in isEnded.load(ordering: .relaxed) },
+                    isStopping: { isStopping })
+                return result.map(Step.answer) ?? .wait(CheckpointFailure(.busy), atLeast: .zero)
+            }
             let look = try activity.look()
             if let file = look.open.unfinished {
-                return .wait(Self.busy(file, "is open for writing"), atLeast: .zero)
+                return .wait(.busy(file, "is open for writing"), atLeast: .zero)
             }
             let latest = look.survey.latestChange?.path ?? folder.paths[0]
-            let changing = Self.busy(latest, "changed last")
+            let changing = CheckpointFailure.busy(latest, "changed last")
             guard look.quietTime >= quietTime else {
                 return .wait(changing, atLeast: quietTime - look.quietTime)
             }
@@ -196,9 +213,5 @@ final class CheckpointWatch: @unchecked Sendable {
         let after = try activity.look()
         return after.survey.fingerprint == look.survey.fingerprint && after.open == look.open
             && !isStopping
-    }
-
-    private static func busy(_ file: TreePath, _ what: String) -> CheckpointFailure {
-        CheckpointFailure(.busy, detail: "\(FileTreeError.quoted("\(file)")) \(what)")
     }
 }

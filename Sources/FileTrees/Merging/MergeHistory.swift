@@ -1,0 +1,177 @@
+import Glibc
+import Model
+
+/// Remembers what the merges of one running task have brought to a folder, so that the next merge
+/// takes only what the task has changed since, and never clashes with them.
+///
+/// It has a record for each entry of the latest tree, so the limits of a tree bound it.
+package final class MergeHistory {
+    /// How a tree differs from what was merged.
+    package struct Changes {
+        /// The entries to merge, and the folders above them.
+        package fileprivate(set) var paths: Set<TreePath> = []
+        /// The size of the files among them.
+        package fileprivate(set) var sizeBytes: UInt64 = 0
+        /// What was merged and is not in the tree, each folder after its content.
+        package fileprivate(set) var gone: [TreePath] = []
+    }
+
+    /// The content of a file or link; equal content can have other extents in another tree.
+    struct Content: Equatable {
+        let digest: BlobDigest
+        let sizeBytes: UInt64
+        let mode: UInt32
+    }
+
+    private struct Record {
+        /// A hash of the entry and its extents.
+        var stamp: BlobDigest?
+        var content: Content?
+        /// The name of a folder that a merge has made.
+        var createdName: [UInt8]?
+    }
+
+    private var records: [TreePath: Record] = [:]
+    /// The stamps of the latest `Changes`.
+    private var offered: [TreePath: BlobDigest] = [:]
+
+    /// Starts before the first merge.
+    package init() {}
+
+    /// Whether anything was merged.
+    package var isEmpty: Bool { records.isEmpty }
+
+    /// Compares a tree that is about to be merged; reads only its pages.
+    ///
+    /// - Parameters:
+    ///   - manifest: The tree.
+    ///   - source: Has its pages.
+    ///   - isWanted: Whether an entry counts.
+    ///   - isDue: Whether an entry is merged again although it has not changed.
+    /// - Returns: What to merge, and what to withdraw.
+    /// - Throws: What reading the tree throws.
+    package func changes(
+        in manifest: TreeManifest, from source: some BlobSource, isWanted: (TreeEntry) -> Bool,
+        isDue: (TreePath) -> Bool = { _ in false }
+    ) throws -> Changes {
+        var (changes, gone) = (Changes(), Set(records.keys))
+        var extents = ByteWriter()
+        offered = [:]
+        try manifest.forEachEntry(from: source) { extent in
+            extent.blob.encode(into: &extents)
+            extents.varint(UInt64(extent.offset))
+            extents.varint(UInt64(extent.length))
+        } entry: { entry in
+            defer { extents = ByteWriter() }
+            gone.remove(entry.path)
+            let stamp = Self.stamp(of: entry, extents)
+            guard isWanted(entry), records[entry.path]?.stamp != stamp || isDue(entry.path) else {
+                return
+            }
+            offered[entry.path] = stamp
+            changes.sizeBytes += entry.sizeBytes
+            var path = entry.path
+            while !path.isRoot, changes.paths.insert(path).inserted { path = path.parent }
+        }
+        changes.gone = gone.sorted(by: >)
+        return changes
+    }
+
+    /// Whether a local folder has anything at a path.
+    package static func exists(_ path: TreePath, in folder: String) -> Bool {
+        OpenFile.workingDirectory.status(of: FileName(Array("\(folder)/".utf8) + path.bytes)) != nil
+    }
+
+    // MARK: What the task has removed again
+
+    /// Whether a merge by this author wrote the local file or link, and nobody has changed it.
+    package func isUnchanged(_ path: TreePath, in folder: String, _ options: MergeOptions) -> Bool {
+        Self.parent(of: path, in: folder)?.file.status(of: FileName(path.name))
+            .map { options.origins.wasDownloaded($0, by: options.author) } ?? false
+    }
+
+    /// Takes back what a merge wrote, unless it has changed, or is a folder with content.
+    ///
+    /// - Parameters:
+    ///   - path: The entry, which is forgotten in any case.
+    ///   - folder: The destination of the merges.
+    ///   - keeps: Whether a file moves to `options.replaced`; otherwise it is deleted.
+    ///   - options: Those of the merges.
+    /// - Throws: If the file could not be kept, and has therefore stayed.
+    package func withdraw(
+        _ path: TreePath, from folder: String, keeps: Bool, _ options: MergeOptions
+    ) throws(FileTreeError) {
+        let record = records.removeValue(forKey: path)
+        guard let parent = Self.parent(of: path, in: folder) else { return }
+        if let name = record?.createdName {
+            unlinkat(parent.descriptor, FileName(name).text, AT_REMOVEDIR)
+        }
+        let name = FileName(path.name)
+        guard var local = parent.file.status(of: name),
+            options.origins.wasDownloaded(local, by: options.author)
+        else { return }
+        guard keeps else { return parent.file.remove(name) }
+        let place = try options.replaced.keep(path.name, in: parent, as: path.names, below: folder)
+        // A further hard link moves the ctime.
+        let present = parent.file.status(of: name)
+        local.changedNanoseconds = present?.changedNanoseconds ?? 0
+        guard present == local else { return }
+        parent.file.remove(name)
+        options.note(.withdrawn(parent.localPath(of: path.name), keptIn: place))
+    }
+
+    /// Forgets an entry, and leaves the local one alone.
+    package func forget(_ path: TreePath) { records[path] = nil }
+
+    // MARK: During a merge
+
+    /// What the latest merge had at a path, wherever that went.
+    func content(of path: TreePath) -> Content? { records[path]?.content }
+
+    /// Whether a local file has that content, whatever has happened to its times and its name.
+    func wasMerged(
+        _ local: FileStatus, named name: FileName, in folder: OpenFile, as path: TreePath
+    )
+        -> Bool
+    {
+        guard let content = content(of: path), local.kind == .file,
+            local.sizeBytes == content.sizeBytes, let file = folder.openFile(name)
+        else { return false }
+        var hasher = BlobHasher()
+        while let bytes = file.read(count: 256 << 10), !bytes.isEmpty { hasher.update(bytes) }
+        return hasher.digest() == content.digest
+    }
+
+    /// The local name of a folder that a merge has made for a path.
+    func createdName(of path: TreePath) -> [UInt8]? { records[path]?.createdName }
+
+    func noteCreated(_ path: TreePath, named name: [UInt8]) {
+        records[path, default: Record()].createdName = name
+    }
+
+    /// An entry is in its place, or beside it.
+    func noteMerged(_ path: TreePath, _ content: Content? = nil) {
+        var record = records[path] ?? Record()
+        (record.stamp, record.content) = (offered[path] ?? record.stamp, content)
+        records[path] = record
+    }
+
+    private static func stamp(of entry: TreeEntry, _ extents: ByteWriter) -> BlobDigest {
+        var writer = extents
+        writer.byte(entry.kind.rawValue)
+        writer.varint(UInt64(entry.mode))
+        // A folder's time changes with its content, which is compared entry by entry.
+        writer.signed(entry.kind == .folder ? 0 : entry.modifiedNanoseconds)
+        writer.blob(entry.linkTarget)
+        return BlobDigest(hashing: writer.bytes)
+    }
+
+    /// Follows no link on the way.
+    private static func parent(of path: TreePath, in folder: String) -> OutputFolder? {
+        path.parent.names.map(Array.init).reduce(try? OutputFolder.destination(folder)) {
+            outer, name in
+            guard let outer, let file = outer.file.enterFolder(FileName(name)) else { return nil }
+            return OutputFolder(file: file, path: .root, localPath: outer.localPath(of: name))
+        }
+    }
+}
