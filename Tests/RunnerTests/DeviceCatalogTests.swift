@@ -1,3 +1,4 @@
+import Glibc
 import Model
 import Testing
 
@@ -81,8 +82,12 @@ import Testing
             warning: "/dev/zero is c 1:5 on this host, not c 1:7"),
         Row(
             testDescription: "numbers that the host has no node for",
-            specs: [single("path: /dev/magpie-missing, major: 60")], offered: "n/gpu=0",
-            warning: "tasks get c 60:0, which may be another device"),
+            specs: [single("path: /dev/magpie-missing, major: 60")], offered: "",
+            warning: "spec.yaml: /dev/magpie-missing does not exist"),
+        Row(
+            testDescription: "numbers for what is no device node",
+            specs: [single("path: /dev/a, hostPath: /etc/passwd, type: c, major: 60")], offered: "",
+            warning: "skipped the device n/gpu=0 in"),
         Row(
             testDescription: "a field that is not applied",
             specs: [single("path: /dev/zero", "netDevices: [], mount: []")], offered: "n/gpu=0",
@@ -158,11 +163,30 @@ import Testing
             DeviceInventory(read(), counts: ["gpu": 2], expectsGPUSpec: true).devices.count == 2)
     }
 
+    @Test(.enabled(if: geteuid() == 0 && RunnerBench.hasGroups, "mknod needs root"))
+    func `a GPU with numbers goes and comes with its device node`() throws {
+        let folder = try TemporaryFolder()
+        defer { withExtendedLifetime(folder) {} }
+        let (specs, node) = (folder.path + "/cdi", folder.path + "/gpu")
+        try Files.makeDirectory(specs)
+        let text = Self.single("path: /dev/gpu, hostPath: \(node), type: c, major: 60, minor: 0")
+        try Files.write(Array(text.utf8), to: specs + "/spec.yaml")
+        var catalog = DeviceCatalog(folders: [specs]) { Files.text($0) ?? "" }
+        for isPresent in [true, false, true] {
+            try #require((isPresent ? mknod(node, S_IFCHR | 0o666, 60 << 8) : unlink(node)) == 0)
+            #expect(!catalog.isCurrent)
+            catalog = DeviceCatalog(folders: [specs]) { Files.text($0) ?? "" }
+            let inventory = DeviceInventory(catalog, counts: [:])
+            #expect(inventory.devices.count == (isPresent ? 1 : 0))
+            #expect(inventory.warnings.joined().contains("\(node) does not exist") != isPresent)
+        }
+    }
+
     @Test(arguments: [0, 1])
     func `warnings about device nodes are bounded`(extra: Int) throws {
         let folder = try TemporaryFolder()
         let nodes = (0..<DeviceInventory.deviceWarningsMax + extra).map {
-            "path: /dev/magpie-missing\($0), major: 60, minor: \($0)"
+            "path: /dev/gpu\($0), hostPath: /dev/null, major: 60, minor: \($0)"
         }
         let text = Self.single(nodes.joined(separator: "}, {"))
         try Files.write(Array(text.utf8), to: folder.path + "/spec.yaml")

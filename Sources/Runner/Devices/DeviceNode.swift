@@ -8,7 +8,7 @@ struct DeviceNode: Sendable {
     let hostPath: String
     /// What the device cgroup allows: some of `rwm`.
     let permissions: String
-    /// How the spec's numbers disagree with the host, and which of them count.
+    /// How the spec's numbers disagree with the host's.
     private(set) var discrepancy: String?
 
     /// The major number of `/dev/null` and its like, which every container has anyway.
@@ -16,7 +16,7 @@ struct DeviceNode: Sendable {
 
     /// The host's node counts: numbers that the kernel assigns can change with each boot.
     ///
-    /// - Throws: `RunnerError` when neither the spec nor the host has the device's numbers.
+    /// - Throws: `RunnerError` when the host has no such node; the spec's numbers may then be another device's.
     init(_ node: CDISpec.Node) throws(RunnerError) {
         hostPath = Files.realPath(node.hostPath)
         permissions = node.permissions
@@ -27,24 +27,21 @@ struct DeviceNode: Sendable {
         var type = node.type == "u" ? "c" : node.type ?? hostType ?? "c"
         var numbers = (major: node.major ?? 0, minor: node.minor ?? 0)
         let written = "\(type) \(numbers.major):\(numbers.minor)"
-        let lack = "\(node.hostPath) \(exists ? "is not such a device node" : "does not exist")"
         if type != "p" {
             let hasNumbers = numbers.major != 0
-            guard hasNumbers || hostType == type else { throw RunnerError(lack) }
-            if let hostType, hostType != "p" {
-                // Source: major(3) and minor(3) of glibc, which are macros.
-                let id = UInt64(status.st_rdev)
-                numbers = (UInt32(id >> 8 & 0xFFF), UInt32(id & 0xFF | id >> 12 & 0xFF_FF00))
-                type = hostType
-                let real = "\(type) \(numbers.major):\(numbers.minor)"
-                if hasNumbers, real != written {
-                    discrepancy =
-                        "\(node.hostPath) is \(real) on this host, not \(written); tasks get the "
-                        + "host's device"
-                }
-            } else {
+            guard let hostType, hostType != "p", hasNumbers || hostType == type else {
+                throw RunnerError(
+                    "\(node.hostPath) \(exists ? "is not such a device node" : "does not exist")")
+            }
+            // Source: major(3) and minor(3) of glibc, which are macros.
+            let id = UInt64(status.st_rdev)
+            numbers = (UInt32(id >> 8 & 0xFFF), UInt32(id & 0xFF | id >> 12 & 0xFF_FF00))
+            type = hostType
+            let real = "\(type) \(numbers.major):\(numbers.minor)"
+            if hasNumbers, real != written {
                 discrepancy =
-                    "\(lack) on this host; tasks get \(written), which may be another device"
+                    "\(node.hostPath) is \(real) on this host, not \(written); tasks get the "
+                    + "host's device"
             }
         }
         description = OCIConfiguration.Device(
