@@ -148,4 +148,20 @@ import Testing
         try rig.restart(finding: [rig.found(id, .exited(ExitStatus(code: 137)))])
         expectAnotherAttempt(&rig)
     }
+
+    /// The request for the session was under way when the lease ended.
+    @Test func `a node claims again after a new session has kept a forfeited claim`() throws {
+        var rig = try NodeRig()
+        let made = rig.submit(TaskSpec(command: ["work"]), id: EndCauseTests.task)
+        let id = try #require(made)
+        for event in [ContainerEvent.created, .started] { rig.step(.container(id, event)) }
+        let session = try #require(rig.node.lock.session)
+        rig.lockSays(.sessionLapsed(session.id))
+        try #require(rig.wasTold(id, .kill))
+        rig.lockSays(
+            .sessionOpened(session.id, kept: [(id.task, id.token)], leaseUntil: session.leaseUntil))
+        rig.step(.container(id, .exited(ExitStatus(code: 137))))
+        let next = rig.submit(TaskSpec(command: ["work"]), id: FileCluster.task(99))
+        #expect(next != nil)
+    }
 }
