@@ -137,7 +137,8 @@ package struct Node: Sendable {
             perform(scheduler.announceRoom(arrays, membership, at: now), at: now, emit: emit)
         }
         if gate.hasCloses, !isSuspended {
-            perform(gate.dueCloses(lock, table, membership, at: now), at: now, emit: emit)
+            let closes = gate.dueCloses(lock, table, membership, arrays, features, at: now)
+            perform(closes, at: now, emit: emit)
         }
         // Claims end in many ways; only here are all of them accounted for.
         if lifecycle.isHandingOver { continueLeaving(at: now, emit: emit) }
@@ -349,7 +350,8 @@ package struct Node: Sendable {
     /// Lets the arrays that have changed offer chunks, fold results and close what has ended.
     private mutating func advanceArrays(at now: Instant, emit: (NodeEffect) -> Void) {
         for _ in 0..<TaskArrays.stepsMax {
-            let actions = arrays.step(table, scheduler, membership, lock, clock.wall, at: now)
+            let actions = arrays.step(
+                table, scheduler, membership, lock, features, clock.wall, at: now)
             guard let actions else { return }
             perform(actions, at: now, emit: emit)
         }

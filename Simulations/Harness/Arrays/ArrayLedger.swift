@@ -27,6 +27,19 @@ package struct ArrayLedger: Sendable {
 
     // MARK: Queries
 
+    /// The ledger without the cancels of single members that came too late for the array's close.
+    ///
+    /// Any other close still counts, so a close that passes over one is noticed.
+    package func settled(by cancels: FinalCancels?) -> ArrayLedger {
+        guard let cancels else { return self }
+        var ledger = ArrayLedger(spec)
+        for (number, outcome) in closes.sorted(by: { $0.key < $1.key }) {
+            if case .memberCanceled = outcome.reason.cause, cancels.excludes(number) { continue }
+            ledger.closed(number, outcome)
+        }
+        return ledger
+    }
+
     /// The indices of a chunk's members.
     package func indices(ofChunk number: Int) -> [UInt32] {
         let end = min((number + 1) * spec.chunkSize, spec.indices.count)

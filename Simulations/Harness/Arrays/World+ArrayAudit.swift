@@ -62,12 +62,7 @@ extension World {
     private func finalProblem(
         _ array: TaskID, _ ledger: ArrayLedger, _ node: RunningNode, chunksMax: Int
     ) -> String? {
-        // See "Limits" in Docs/Guarantees.md: a stopped array ends without its members' own cancels.
-        let hasCancel = ledger.closes.contains { number, outcome in
-            guard case .memberCanceled = outcome.reason.cause else { return false }
-            return members.canceled.contains(ChunkID(array: array, number: number))
-        }
-        if hasCancel, !ledger.isFinished { return progressProblem(array, ledger, node) }
+        let ledger = ledger.settled(by: arrayChecker.close(of: array)?.reason.cancels)
         let counts = node.task(array)?.array?.counts.filter { $0.value > 0 } ?? [:]
         guard counts == ledger.finalCounts else {
             return "counts \(text(counts)), but the lock has \(text(ledger.finalCounts))"

@@ -94,6 +94,11 @@ extension World {
         if !ledger.isSealed, unmetParent(of: job) == nil {
             checker.fail("\(subject) while a stale node can start a chunk", at: now)
         }
+        if let start = outcome.reason.cancels?.start, ledger.isInWindow(start),
+            unmetParent(of: job) == nil
+        {
+            checker.fail("\(subject), and passes over chunk \(start) of its window", at: now)
+        }
         guard !isEndedByParents(job, outcome) else { return }
         if let objection = ledger.objection(to: outcome.kind, isCancelDue: job.isCancelWished) {
             checker.fail("\(subject), but \(objection)", at: now)

@@ -35,8 +35,10 @@ struct ArrayProgress: Sendable {
     private var failures: [Int: Failure] = [:]
     private(set) var failedMemberCount = 0
     private(set) var lostMemberCount = 0
-    /// How many of the failed members were canceled alone.
-    private(set) var canceledCount = 0
+    /// The failed chunks whose members were canceled alone.
+    private(set) var canceled = NumberSet()
+    /// The cancels that the array's close has made final.
+    private var finalCancels: FinalCancels?
     /// How many members are known to have failed or been lost; never too many.
     private(set) var certainFailureCount = 0
     /// The chunks below this one may start: at most `parallelMax` of them are not finished.
@@ -52,6 +54,29 @@ struct ArrayProgress: Sendable {
     /// Takes in committed closes; returns whether any is news.
     @discardableResult
     mutating func close(_ chunks: Range<Int>, as end: ChunkEnd) -> Bool {
+        guard end == .failed, let start = finalCancels?.start, chunks.upperBound > start else {
+            return count(chunks, as: end)
+        }
+        // The cancels that count are finished already, and stay so.
+        let isNew = count(max(chunks.lowerBound, start)..<chunks.upperBound, as: .stopped)
+        return count(min(chunks.lowerBound, start)..<start, as: end) || isNew
+    }
+
+    /// Takes in the cancels that the array's close names, and takes back all later ones.
+    mutating func settle(_ cancels: FinalCancels) {
+        guard finalCancels == nil else { return }
+        for number in failed.ranges.joined() where cancels.excludes(number) {
+            setFailure(nil, of: number)
+            finished.remove(number)
+            readable.remove(number)
+            unreadable.remove(number)
+            canceled.remove(number)
+        }
+        for number in cancels.chunks.joined() { read(MemberCancel.outcome, of: number) }
+        finalCancels = cancels
+    }
+
+    private mutating func count(_ chunks: Range<Int>, as end: ChunkEnd) -> Bool {
         let chunks = chunks.clamped(to: 0..<spec.chunkCount)
         let isNew = !closed.insert(chunks).isEmpty
         if isNew {
@@ -79,9 +104,10 @@ struct ArrayProgress: Sendable {
     @discardableResult
     mutating func read(_ outcome: TaskOutcome, of number: Int) -> Bool {
         close(number..<number + 1, as: ChunkEnd(outcome.kind))
+        if outcome.kind == .failed, finalCancels?.excludes(number) == true { return false }
         guard number < spec.chunkCount, markReadable(number) else { return false }
         guard failed.contains(number) else { return true }
-        if case .memberCanceled = outcome.reason.cause { canceledCount += 1 }
+        if case .memberCanceled = outcome.reason.cause { canceled.insert(number) }
         var members = outcome.reason.outputs.failedMembers
         let all = 0..<size(of: number)
         var count = members.map { all.count(where: $0.contains) } ?? 0
@@ -129,6 +155,16 @@ struct ArrayProgress: Sendable {
 
     /// Whether a chunk was closed because the array was stopped.
     var hasStoppedChunks: Bool { closed.count > finished.count }
+
+    /// The cancels to name in the array's close, if it has reached only the chunks below `end`.
+    func cancels(from end: Int) -> FinalCancels {
+        // Chunks have run beyond the gate only if the results of earlier ones were lost.
+        let lastRun = finished.parts(of: end..<spec.chunkCount).joined().last {
+            !canceled.contains($0) && !(failed.contains($0) && unreadable.contains($0))
+        }
+        let start = lastRun.map { $0 + 1 } ?? end
+        return FinalCancels(from: start, finished.parts(of: start..<spec.chunkCount))
+    }
 
     /// How many members are in each state; those of chunks that have not begun are in `rest`.
     func counts(rest: TaskState) -> [TaskState: Int] {

@@ -15,6 +15,8 @@ struct ArrayContext {
     /// Whether they have room for more closes.
     let mayClose: Bool
     let isLeaseHeld: Bool
+    /// Whether every member can read `FinalCancels`.
+    let namesCancels: Bool
 
     /// When to go on with long work, so that other events come in between.
     var soon: Instant { now + TaskArrays.stepInterval }

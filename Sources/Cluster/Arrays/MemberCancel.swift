@@ -5,6 +5,9 @@ import Model
 ///
 /// The lock ignores the close of a chunk that a node holds, so the member either runs or is canceled.
 struct MemberCancel {
+    /// How the member ends.
+    static let outcome = TaskOutcome(canceledMember: "on request")
+
     /// The chunk, which need not have a row.
     let chunk: TaskRecord
 
@@ -34,7 +37,7 @@ struct MemberCancel {
     /// What the lock is asked; `nil` if the member does not wait.
     var close: LockEvent? {
         guard chunk.state == .queued else { return nil }
-        return .close(chunk.id, nil, TaskOutcome(canceledMember: "on request"), birth: chunk.birth)
+        return .close(chunk.id, nil, Self.outcome, birth: chunk.birth)
     }
 }
 

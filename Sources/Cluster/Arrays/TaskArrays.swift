@@ -180,7 +180,7 @@ struct TaskArrays: Sendable {
     /// Serves the next array that needs it; `nil` when there is none.
     mutating func step(
         _ table: TaskTable, _ scheduler: Scheduler, _ membership: Membership, _ lock: LockNode,
-        _ clock: WallClock, at now: Instant
+        _ features: FeatureGate, _ clock: WallClock, at now: Instant
     ) -> [Action]? {
         lastStep = now
         if lock.pendingOperationCount == 0 { index.closing = [:] }
@@ -195,7 +195,8 @@ struct TaskArrays: Sendable {
         let context = ArrayContext(
             now: now, place: ring.place(for: id), rank: Int(scheduler.stealer.lag(for: id)),
             windowCount: windowCount(of: id, nodeCount: ring.count), mayBegin: mayBegin,
-            mayClose: mayClose, isLeaseHeld: lock.holdsLease(at: now))
+            mayClose: mayClose, isLeaseHeld: lock.holdsLease(at: now),
+            namesCancels: features.isOpen(.release4))
         let step = tracked[id]?.step(context, table) {
             $0.state.isTerminal || !scheduler.isUnattended($0, membership)
         }
@@ -222,6 +223,12 @@ struct TaskArrays: Sendable {
     /// Whether a record is a chunk of a canceled array.
     func isCanceled(_ record: TaskRecord) -> Bool {
         record.spec.chunk.flatMap { tracked[$0.array]?.isCanceled } ?? false
+    }
+
+    /// The close of a task that can never start; that of an array makes its counts final.
+    func close(of task: TaskID, as outcome: TaskOutcome, _ features: FeatureGate) -> TaskOutcome {
+        guard features.isOpen(.release4), let array = tracked[task] else { return outcome }
+        return array.namingCancels(outcome)
     }
 
     /// What clients see of an array; `nil` for any other task.

@@ -45,6 +45,7 @@ struct TrackedArray: Sendable {
     mutating func update(array record: TaskRecord, at now: Instant) {
         var isNews = isCanceled != record.isCancelRequested || outcome != record.outcome
         isCanceled = record.isCancelRequested
+        if outcome == nil, let cancels = record.outcome?.reason.cancels { progress.settle(cancels) }
         outcome = record.outcome
         for run in record.summary.runs where progress.close(Range(run.chunks), as: run.end) {
             isNews = true
@@ -122,7 +123,8 @@ struct TrackedArray: Sendable {
             let hasAll = closer.hasAllResults(progress, context, into: &step)
             if hasAll, !hasAllResults { (hasAllResults, isChanged) = (true, true) }
             if hasAll, outcome == nil, findCause(context, table, into: &step) {
-                closer.close(as: finalOutcome, context, into: &step)
+                let end = context.namesCancels ? namingCancels(finalOutcome) : finalOutcome
+                closer.close(as: end, context, into: &step)
             }
         } else {
             closer.giveUpCollected(
@@ -157,7 +159,7 @@ struct TrackedArray: Sendable {
 
     /// Whether the array is open, and a chunk has started; members can be canceled before that.
     var isRunning: Bool {
-        outcome == nil && (started != nil || progress.finished.count > progress.canceledCount)
+        outcome == nil && (started != nil || progress.finished.count > progress.canceled.count)
     }
 
     /// Whether no chunk runs or will start.
@@ -185,6 +187,15 @@ struct TrackedArray: Sendable {
         if isCanceled || outcome?.kind == .canceled { return "the array was canceled" }
         if hasTooManyFailures { return "--max-failures \(progress.spec.failuresMax) was reached" }
         return (orphanedOutcome ?? outcome)?.reason.message ?? "the array was stopped"
+    }
+
+    /// A close that makes the counts final, by naming the cancels of members that were never reached.
+    func namingCancels(_ close: TaskOutcome) -> TaskOutcome {
+        let cancels = progress.cancels(from: close.isOfUnrunnableArray ? 0 : progress.gateEnd)
+        guard cancels.start < progress.spec.chunkCount else { return close }
+        var close = close
+        close.reason = OutcomeReason(close.reason.text, cancels: cancels)
+        return close
     }
 
     // MARK: Rules

@@ -21,8 +21,8 @@ enum DependencyVerdict: Hashable, Sendable {
 }
 
 extension TaskOutcome {
-    /// Whether an array was closed for an unmet dependency: no other cancel of one has a reason.
-    var isOfUnrunnableArray: Bool { kind == .canceled && !reason.isEmpty }
+    /// Whether an array was closed for an unmet dependency: no other cancel of one has a text.
+    var isOfUnrunnableArray: Bool { kind == .canceled && !reason.text.isEmpty }
 
     /// The end of a task whose parent ended in the wrong way.
     init(parent: TaskID, endedAs kind: Kind) {

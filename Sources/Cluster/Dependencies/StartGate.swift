@@ -125,11 +125,14 @@ struct StartGate: Sendable {
 
     /// The closes for which the lock has room; call it after every event.
     mutating func dueCloses(
-        _ lock: LockNode, _ table: TaskTable, _ membership: Membership, at now: Instant
+        _ lock: LockNode, _ table: TaskTable, _ membership: Membership, _ arrays: TaskArrays,
+        _ features: FeatureGate, at now: Instant
     ) -> [Action] {
         closes.take(room: CloseQueue.queuedMax - lock.pendingOperationCount, at: now) {
             [graph] task in
-            StartGate.step(for: table.record(task), graph, membership)
+            StartGate.step(for: table.record(task), graph, membership) {
+                arrays.close(of: task, as: $0, features)
+            }
         }
     }
 
@@ -195,7 +198,8 @@ struct StartGate: Sendable {
     }
 
     private static func step(
-        for record: TaskRecord?, _ graph: DependencyGraph, _ membership: Membership
+        for record: TaskRecord?, _ graph: DependencyGraph, _ membership: Membership,
+        close: (TaskOutcome) -> TaskOutcome
     ) -> CloseQueue.Step {
         guard let record, record.outcome == nil else { return .forget }
         let verdict = graph.verdict(of: record.id)
@@ -215,7 +219,7 @@ struct StartGate: Sendable {
         {
             return .wait
         }
-        return .close(.close(record.id, nil, outcome, birth: record.birth))
+        return .close(.close(record.id, nil, close(outcome), birth: record.birth))
     }
 }
 

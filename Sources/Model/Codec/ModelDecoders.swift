@@ -64,7 +64,8 @@ package enum ModelDecoders {
         ByteDecoder(text: "Model.OutcomeReason, text") {
             let read = OutcomeReason(stored: $0)
             let written = OutcomeReason(
-                read.cause?.text ?? read.text, outputs: read.outputs, start: read.start)
+                read.cause?.text ?? read.text, outputs: read.outputs, start: read.start,
+                cancels: read.cancels)
             return String(decoding: written.bytes, as: UTF8.self)
         },
         ByteDecoder(text: "Model.PeerAddress, text") { PeerAddress($0)?.description },

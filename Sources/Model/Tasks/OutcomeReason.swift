@@ -26,7 +26,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
     /// for people get the room that is left.
     package init(
         _ text: String, outputs: AttemptOutputs = AttemptOutputs(), start: CheckpointStart? = nil,
-        rankZero: FencingToken? = nil
+        rankZero: FencingToken? = nil, cancels: FinalCancels? = nil
     ) {
         var fields: [UInt8] = []
         func add(_ field: String) { fields += [0] + field.utf8 }
@@ -35,6 +35,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         if let checkpoint = outputs.checkpoint { add("c" + Self.field(checkpoint)) }
         if let start { add("b" + Self.field(start)) }
         if let rankZero { add("z\(rankZero.generation):\(rankZero.index)") }
+        if let cancels { add("k" + cancels.text) }
         if outputs.isLogUnstored { add("u") }
         if outputs.isFromRow { add("r") }
         if let members = outputs.failedMembers { add("m" + members.text) }
@@ -94,6 +95,12 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         guard parts.count == 2, let generation = UInt32(parts[0]), let index = UInt64(parts[1])
         else { return nil }
         return FencingToken(generation: generation, index: index)
+    }
+
+    /// The members' cancels that count; only in the close of a stopped array, from `FeatureLevel.release4`.
+    package var cancels: FinalCancels? {
+        fields.last { $0.first == UInt8(ascii: "k") }
+            .flatMap { FinalCancels(text: String(decoding: $0.dropFirst(), as: UTF8.self)) }
     }
 
     /// The reason for a row that is lost, which keeps where that attempt began and whom it served.

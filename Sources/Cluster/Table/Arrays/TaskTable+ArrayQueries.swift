@@ -13,8 +13,21 @@ extension TaskTable {
     /// All that is known about a chunk; `nil` when there is no such chunk here.
     ///
     /// A chunk without a closed row is made up from its page, its open row or the summary, in this
-    /// order, or else as queued.
+    /// order, or else as queued. Which members were canceled alone in time, the array's close says.
     package func chunk(_ id: ChunkID) -> TaskRecord? {
+        let known = knownChunk(id)
+        guard let array = tasks[id.array], let cancels = array.outcome?.reason.cancels,
+            id.number >= cancels.start, known?.latestAttempt == nil
+        else { return known }
+        let queued = array.queuedChunk(id.number)
+        guard cancels.names(id.number) else {
+            return known?.outcome?.kind == .failed ? queued : known
+        }
+        if known?.outcome?.exit != nil { return known }
+        return queued?.ended(with: ChunkResult(MemberCancel.outcome))
+    }
+
+    private func knownChunk(_ id: ChunkID) -> TaskRecord? {
         let row = chunkRow(id)
         guard row?.close == nil, let array = tasks[id.array] else { return row }
         let (page, position) = id.number.quotientAndRemainder(dividingBy: ResultPage.chunkCount)

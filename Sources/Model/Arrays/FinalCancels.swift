@@ -1,0 +1,51 @@
+/// Which members count as canceled alone, among those that a stopped array has never reached.
+///
+/// An array's close waits for no such member, so its cancel can be committed at any time, and can be
+/// known to few nodes. The close therefore names the cancels that count. Any other has come too late,
+/// and its member counts as stopped.
+package struct FinalCancels: Hashable, Sendable {
+    /// The room for `text`; it leaves a reason enough for every message about an array.
+    package static let sizeBytesMax = 360
+
+    /// The first chunk that the array has not reached.
+    package let start: Int
+    /// The chunks from there on whose cancels count, in rising order.
+    package private(set) var chunks: [Range<Int>] = []
+    /// The stored form: `start`, then each range's distance from the one before and its length.
+    package private(set) var text: String
+
+    /// Takes rising ranges from `start` on, as many as there is room for.
+    package init(from start: Int, _ canceled: [Range<Int>]) {
+        self.start = start
+        text = "\(start)"
+        var count = 0
+        for range in canceled {
+            let part = ":\(range.lowerBound - (chunks.last?.upperBound ?? start)):\(range.count)"
+            count += range.count
+            guard text.utf8.count + part.utf8.count <= Self.sizeBytesMax,
+                count <= ArraySpec.failureLimits.upperBound
+            else { break }
+            text += part
+            chunks.append(range)
+        }
+    }
+
+    /// Reads the stored form; `nil` if it is malformed.
+    init?(text: String) {
+        let parts = text.split(separator: ":", omittingEmptySubsequences: false)
+        let numbers = parts.compactMap { Int($0) }.filter((0...ArraySpec.chunkCountMax).contains)
+        guard numbers.count == parts.count, !numbers.count.isMultiple(of: 2) else { return nil }
+        var ranges: [Range<Int>] = []
+        for index in stride(from: 1, to: numbers.count, by: 2) {
+            let first = (ranges.last?.upperBound ?? numbers[0]) + numbers[index]
+            ranges.append(first..<first + numbers[index + 1])
+        }
+        self.init(from: numbers[0], ranges)
+    }
+
+    /// Whether a chunk's cancel is one of those that count.
+    package func names(_ number: Int) -> Bool { chunks.contains { $0.contains(number) } }
+
+    /// Whether a cancel of this chunk has come too late.
+    package func excludes(_ number: Int) -> Bool { number >= start && !names(number) }
+}
