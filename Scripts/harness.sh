@@ -5,8 +5,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 # The releases that later versions must stay compatible with, oldest first, and their commits.
 # shellcheck disable=SC2034
-releases=(0.1.0 0.2.0)
-declare -A release_commits=([0.1.0]=a8f379f [0.2.0]=d7adfa5c)
+releases=(0.1.0 0.2.0 0.3.0)
+declare -A release_commits=([0.1.0]=a8f379f [0.2.0]=d7adfa5c [0.3.0]=ee637550)
 
 forget_own_cluster
 
@@ -106,6 +106,12 @@ build_release() {
     fi
     "$tree/Scripts/build" "${products[@]}" >&2 || return
     swift build --package-path "$tree" -c release --show-bin-path
+}
+
+# released_python VERSION DIRECTORY: writes a release's Python package into DIRECTORY, for PYTHONPATH.
+released_python() {
+    mkdir -p "$2"
+    git -C "$root" archive "${release_commits[$1]}:Python/src" | tar -x -C "$2"
 }
 
 # python_environment NAME PIP-ARGUMENT...: prints the path of a virtual environment with these packages.
