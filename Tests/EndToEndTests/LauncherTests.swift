@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// What programs find in the ranks of a task; the command lines are in `Tests/Ranks/checks`.
+/// What programs find in the ranks of a task; the command lines are in `Tests/Ranks`.
 @Suite(
     .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "network namespaces need root"))
@@ -9,7 +9,9 @@ struct LauncherTests {
     private let folder = FileManager.default.temporaryDirectory
         .appendingPathComponent("magpie-ranks-\(UUID().uuidString.prefix(8))")
 
-    private static let checks = Checkout.path("Tests/Ranks/checks")
+    private static let needsOpenMPI = ConditionTrait.enabled(
+        if: FileManager.default.fileExists(atPath: "/usr/bin/mpicc.openmpi"),
+        "needs openmpi-bin and libopenmpi-dev")
 
     @Test func `a launcher reaches its own ranks and no other host, also after a restart`()
         async throws
@@ -28,10 +30,7 @@ struct LauncherTests {
         }
     }
 
-    @Test(
-        .enabled(
-            if: FileManager.default.fileExists(atPath: "/usr/bin/mpicc.openmpi"),
-            "needs openmpi-bin and libopenmpi-dev"))
+    @Test(needsOpenMPI)
     func `mpirun and srun start processes on all nodes`() async throws {
         try await run { cluster in
             try await check(cluster, "mpi")
@@ -45,6 +44,26 @@ struct LauncherTests {
             "needs openmpi-bin"), arguments: [false] + (TestUser.canBeMade ? [true] : []))
     func `mpirun's workers have their grace period on all nodes`(isRootless: Bool) async throws {
         try await run(count: 2, isRootless: isRootless) { try await check($0, "grace") }
+    }
+
+    @Test func `the checkpoint of several ranks is what a shared disk would hold`() async throws {
+        try await run { cluster in
+            try await execute("checkpoints", ["stories"], through: cluster.nodes[0])
+        }
+    }
+
+    @Test(needsOpenMPI)
+    func `an MPI program ends with the undisturbed result after drains and a lost node`()
+        async throws
+    {
+        try await run { cluster in
+            let name = try await execute("checkpoints", ["before_loss"], through: cluster.nodes[0])
+            let lost = try #require(cluster.nodes.first { "\($0.name)\n" == name })
+            await lost.kill()
+            try await lost.purge()
+            let other = try #require(cluster.nodes.first { $0.name != lost.name })
+            try await execute("checkpoints", ["after_loss"], through: other)
+        }
     }
 
     @Test(.enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
@@ -75,12 +94,22 @@ struct LauncherTests {
     }
 
     private func check(_ cluster: TestCluster, _ words: String...) async throws {
-        var environment = cluster.nodes[0].environment
+        try await execute("checks", words, through: cluster.nodes[0])
+    }
+
+    /// Runs a script of `Tests/Ranks` in the shared folder, and returns its output.
+    @discardableResult
+    private func execute(_ script: String, _ words: [String], through node: TestNode)
+        async throws -> String
+    {
+        var environment = node.environment
         environment["PATH"] = "\(Program.folder.path):/usr/bin:/bin"
         environment["XDG_CACHE_HOME"] = "\(folder.path)/cache"
         let result = try await Program.run(
-            "/usr/bin/env", ["-C", "\(folder.path)/shared", Self.checks] + words,
+            "/usr/bin/env",
+            ["-C", "\(folder.path)/shared", Checkout.path("Tests/Ranks/\(script)")] + words,
             environment: environment)
         try #require(result.code == 0, "\(words): \(result.output)\(result.errors)")
+        return result.output
     }
 }
