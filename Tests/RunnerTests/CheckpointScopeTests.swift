@@ -131,7 +131,11 @@ struct CheckpointScopeTests {
             defer { close(notices) }
             let input = (work.inputLayers.first ?? work.root) + "/data/old/c"
             try #require(inotify_add_watch(notices, input, UInt32(IN_OPEN)) >= 0)
-            let tree = try first.tree()
+            // A rank takes what its filter sees for the content of its checkpoint.
+            let tree = try first.tree { path, _ in
+                #expect("\(path)" != "untouched")
+                return .include
+            }
             var buffer = [UInt8](repeating: 0, count: 256)
             #expect(read(notices, &buffer, 256) < 0)
             let marks = ["again/g", "data/a", "gone", "moved", "top"].map {

@@ -73,7 +73,7 @@ package struct PackOptions {
     package var wholePaths: [TreePath] = []
     /// What the tree says besides its files; the filter must leave out their folder.
     package var marks = CheckpointMarks()
-    /// Narrows the selection.
+    /// Narrows the selection; it is not asked about what that leaves out.
     package var filter: ((TreePath, FileStatus) -> PackDecision)?
     /// The largest total size; at most that of `TreeLimits`.
     package var sizeBytesMax = TreeLimits.sizeBytesMax

@@ -27,7 +27,7 @@ final class SelectedWalk {
             guard !options.isCanceled() else { throw FileTreeError.canceled }
             while undecided.last?.path.contains(item.path) == false { undecided.removeLast() }
             var decision = selection(of: item)
-            if let filter = options.filter {
+            if decision != .skip, let filter = options.filter {
                 decision = max(decision, filter(item.path, item.status))
             }
             if decision == .skip || (decision == .descend && item.status.kind != .folder) {

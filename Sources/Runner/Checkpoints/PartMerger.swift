@@ -63,7 +63,7 @@ struct PartMerger {
         func restore(_ tree: BlobDigest?, isRefusal: Bool) {
             guard isFinal, let tree, isRefusal || shared.writers.contains(where: { $0 > 0 })
             else { return }
-            folder.planRollback(to: tree, isRefusal: false)
+            folder.planRollback(to: tree, isRefusal: isRefusal)
         }
         guard shared.hasChanges || request.previous == nil else {
             restore(request.previous, isRefusal: false)
