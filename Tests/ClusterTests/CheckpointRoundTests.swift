@@ -145,15 +145,17 @@ import Testing
     @Test func `release 0.3.0, which keeps the larger bytes, agrees with every join`() throws {
         var random = SeededGenerator(seed: 7)
         func draw() -> CheckpointExtras {
-            let token = FencingToken(generation: 1, index: UInt64(random.index(below: 600)))
-            guard random.index(below: 4) > 0 else {
-                let detail = String(repeating: "x", count: random.index(below: 300))
+            let token = FencingToken(
+                generation: 1, index: UInt64(Int.random(in: 0..<600, using: &random)))
+            guard Int.random(in: 0..<4, using: &random) > 0 else {
+                let detail = String(repeating: "x", count: Int.random(in: 0..<300, using: &random))
                 let remark = CheckpointRemark(.ranksDiffer, detail: detail)
                 return CheckpointExtras(remark: .init(token: token, remark: remark))
             }
             let folder = Checkpoint(
                 token: token, sequence: Checkpoint.finalSequence,
-                tree: tree(UInt8(random.index(below: 9))), time: WallTime(milliseconds: 5))
+                tree: tree(UInt8(Int.random(in: 0..<9, using: &random))),
+                time: WallTime(milliseconds: 5))
             return CheckpointExtras(setAside: SetAsideCheckpoint(folder, cause: .interrupted))
         }
         var (one, other) = (CheckpointExtras(), CheckpointExtras())

@@ -1,4 +1,4 @@
-package import Model
+import Model
 
 /// A rank has renamed or removed a folder.
 package struct FolderMove: Hashable, Sendable {

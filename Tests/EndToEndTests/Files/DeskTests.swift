@@ -1,5 +1,6 @@
 import ControlAPI
 import Foundation
+import SystemPackage
 import Testing
 
 /// What somebody saves in an attached task comes home while it runs, and survives its node.
