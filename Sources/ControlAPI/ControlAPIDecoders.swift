@@ -27,6 +27,7 @@ package enum ControlAPIDecoders {
         json(DependencyView.self) { _ = try? $0.dependency() },
         json(DrainRequest.self),
         json(DrainStatusView.self),
+        json(DrainStatusView.Unsaved.self),
         json(DrainView.self),
         json(ExecSessionFrame.self),
         json(ErrorBody.self),

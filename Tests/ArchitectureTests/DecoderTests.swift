@@ -49,7 +49,8 @@ import Testing
     /// Types that could be read, and never are, or from files of this node or user alone.
     private static let onlyWritten: Set<String> = [
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
-        "APITokenStore", "DeviceRecord", "UnpackedTrees.Record",
+        "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
+        "WorkerRecord", "WorkerRecord.Loss",
         // The client's own description of its options.
         "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",
         "UnknownOption.Name",
@@ -70,6 +71,8 @@ import Testing
         "Client/UnknownOption": "",
         "FileTrees/DownloadLedger": "",
         "Runner/UnpackedTrees": "",
+        "Runner/GrowingFiles": "",
+        "Runner/WorkerRecord": "",
         "Cluster/ImageMessage": "Cluster.ImageMessage",
         "Cluster/AttemptRow": "AttemptRow.self",
         "Cluster/ResultPage": "ResultPage.self",

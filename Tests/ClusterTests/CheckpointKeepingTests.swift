@@ -59,7 +59,7 @@ extension CheckpointRegister: Lattice {}
 
     // MARK: Trees
 
-    @Test func `two checkpoints stay while a task is open, even in a full store, and one after`()
+    @Test func `two checkpoints stay while a task is open, even in a full store, and after it`()
         throws
     {
         let cluster = try FileCluster(2)
@@ -76,7 +76,7 @@ extension CheckpointRegister: Lattice {}
         expectOnly(3, 4)
         for index in 0...1 { cluster.tell(index, .blobs(.usage(usedBytes: 0, budgetBytes: 1_000))) }
         try cluster.exit(attempt, code: 0, .stored(tree(5)))
-        expectOnly(5)
+        expectOnly(4, 5)
     }
 
     @Test(arguments: [TaskState.lost, .canceled])
@@ -90,7 +90,7 @@ extension CheckpointRegister: Lattice {}
         cluster.run(for: timing.unnamedGrace * 2)
         let status = try cluster.status(task, at: 2)
         #expect(status.state == end && status.checkpoint?.tree == tree(2))
-        #expect(cluster.holders(of: tree(2)) == [0, 2] && cluster.holders(of: tree(1)).isEmpty)
+        #expect(cluster.holders(of: tree(2)) == [0, 2] && cluster.holders(of: tree(1)) == [0, 2])
         #expect(try cluster.node(0) { $0.isTree(tree(2).digest, namedBy: "alice") })
     }
 

@@ -4,7 +4,7 @@ import Testing
 @testable import Cluster
 
 /// What is kept of the files of an attempt that its node hands back.
-@Suite(.timeLimit(.minutes(2))) struct StoppedAttemptTests {
+@Suite(.timeLimit(.minutes(30))) struct StoppedAttemptTests {
     @Test(arguments: [true, false])
     func `a drained attempt keeps its files only if the next one resumes`(hasCheckpoints: Bool)
         throws

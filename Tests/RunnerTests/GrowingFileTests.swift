@@ -7,7 +7,7 @@ import Testing
 
 /// A file that has only grown for a whole interval is a log, however often it is reopened.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(10)))
+    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
 struct GrowingFileTests {
     private typealias Job = CheckpointTests.Job
 

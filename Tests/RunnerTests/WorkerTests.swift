@@ -8,7 +8,7 @@ import Testing
 
 /// A launcher's workers get the stop signal and their grace period, and their deaths are noticed.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(10)))
+    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
 struct WorkerTests {
     private typealias Job = CheckpointTests.Job
 

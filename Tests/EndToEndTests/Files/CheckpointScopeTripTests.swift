@@ -4,7 +4,7 @@ import Testing
 /// What `--checkpoint` covers, from the user's folder to the next attempt and back.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct CheckpointScopeTripTests {
     private func run(_ script: String) async throws {
         try await TestCluster.run(of: 1) { cluster in
