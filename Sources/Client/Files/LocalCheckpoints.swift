@@ -96,7 +96,7 @@ struct LocalCheckpoints {
             if !sent.contains($0) { left.add($0) }
         }
         guard let text = left.text else { return nil }
-        let top = LocalPath(here.path).resolved.map { LocalPath("\(path)", in: $0).normalized }
+        let top = LocalPath(here.path).resolved.map { LocalPath("\($0)/\(path)").normalized }
         let cause =
             if isArray {
                 "each member has its own checkpoint"

@@ -40,7 +40,9 @@ struct CheckpointScopeTripTests {
             said 'stores no new file that a rule of .gitignore'
             holds state 123
             client status sim | grep "lacks the ignored 'scratch'"
-            mkdir "$OWN/copy"; client cp sim: "$OWN/copy"
+            newest=$(client status --json sim |
+                python3 -c 'import json, sys; print(json.load(sys.stdin)["checkpoint"]["name"])')
+            mkdir "$OWN/copy"; client cp --from "$newest" sim: "$OWN/copy"
             holds "$OWN/copy/state" 123
             [ ! -e .magpie ]; [ ! -e "$OWN/copy/.magpie" ]
             """#)
@@ -54,6 +56,8 @@ struct CheckpointScopeTripTests {
             git init -q .; echo ckpt/ >.gitignore; mkdir ckpt; echo 5000 >ckpt/step
             count='echo $(($(cat ckpt/step || echo 0) + 1)) >ckpt/step'
             client run --here --checkpoint ckpt sh -c "$count"; holds ckpt/step 5001
+            mkdir "$OWN/disk"; echo 1 >"$OWN/disk/step"; ln -s "$OWN/disk" far; echo far >>.gitignore
+            exits 0 client run --here --checkpoint far true; said 'since a link leads there'
             echo ckpt >.magpieignore
             exits 0 client run --here --checkpoint ckpt sh -c '[ ! -e ckpt/step ]'
             said "starts without the local 'ckpt/step', since .magpieignore"
