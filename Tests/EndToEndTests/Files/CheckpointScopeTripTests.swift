@@ -40,7 +40,7 @@ struct CheckpointScopeTripTests {
             said 'stores no new file that a rule of .gitignore'
             holds state 123
             client status sim | grep "lacks the ignored 'scratch'"
-            newest=$(client status --json sim |
+            newest=$(client status --output json sim |
                 python3 -c 'import json, sys; print(json.load(sys.stdin)["checkpoint"]["name"])')
             mkdir "$OWN/copy"; client cp --from "$newest" sim: "$OWN/copy"
             holds "$OWN/copy/state" 123
