@@ -82,6 +82,9 @@ struct DeskTests {
         }
     }
 
+    /// Says that a tree lacks the last changes to `model`.
+    private static let mark = ".magpie/unfinished/model="
+
     @Test(arguments: [false, true])
     func `an open file keeps its last version, and holds back no other`(isCopied: Bool)
         async throws
@@ -160,10 +163,12 @@ struct DeskTests {
             try await job.reach(2)
             try await job.stop(open: ["model"])
             let final = try await job.tree(occasion, after: first)
-            #expect(try job.files(final) == [occasion == .exited ? "model=2" : "model=1", "nb=2"])
+            let model = occasion == .exited ? ["model=2"] : [Self.mark, "model=1"]
+            #expect(try job.files(final) == model + ["nb=2"])
             let next = try await Job(bench, "exec 3>nb; echo 3 >new; pause 1", from: final)
             try await next.reach(1)
-            #expect(try job.files(await next.tree(after: final)).suffix(2) == ["nb=2", "new=3"])
+            let later = try job.files(await next.tree(after: final))
+            #expect(later == model.suffix(1) + ["nb=2", "new=3"])
         }
     }
 
@@ -178,7 +183,10 @@ struct DeskTests {
             _ = try await bench.end(of: job.id)
             // From here, so that it is close to the exit however slow the machine is.
             try Files.write(text: "half", to: bench.paths(job.id).work.root + "/model")
-            #expect(try job.files(await job.tree(.killed, after: first)) == ["model=1", "nb=2"])
+            #expect(
+                try job.files(await job.tree(.killed, after: first)) == [
+                    Self.mark, "model=1", "nb=2",
+                ])
         }
     }
 

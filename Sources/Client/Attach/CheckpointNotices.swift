@@ -15,12 +15,9 @@ final class CheckpointNotices: Sendable {
             guard let began = attempt.began,
                 attempt.attempt > 1 || began.checkpoint != nil || began.caveat != nil
             else { return nil }
-            let start = task.isPlainDesk ? DeskText.start(began) : CheckpointText.start(began)
-            return (attempt.token, "attempt \(attempt.attempt) began \(start)")
+            return (attempt.token, "attempt \(attempt.attempt) began \(task.startText(began))")
         }
-        if let warning = task.checkpointWarning {
-            let line =
-                task.isPlainDesk ? DeskText.warning(warning) : CheckpointText.warning(warning)
+        if let warning = task.checkpointWarning, let line = task.warningText {
             news.append(("\(task.attempt) \(warning.cause)", line))
         }
         if let remark = task.checkpointRemark { news.append((remark.cause, remark.message)) }

@@ -76,7 +76,12 @@ final class DeskFiles: @unchecked Sendable {
         if !onlyWithdraws { try download.merge(selection, from: source, into: folder) }
         let gone = try history.changes(in: manifest, from: source) { _ in false }.gone
         if !gone.isEmpty { try withdraw(gone, selection, download) }
-        if !onlyWithdraws { (merged, isFailing) = (checkpoint, false) }
+        guard !onlyWithdraws else { return }
+        (merged, isFailing) = (checkpoint, false)
+        guard let attempt = download.task.attempts.last(where: { $0.token == checkpoint.token }),
+            let names = try CheckpointMarks.unfinished(in: manifest, from: source).text
+        else { return }
+        Output.error("client: \(DeskText.unfinished(names, attempt: attempt.attempt, of: task))")
     }
 
     /// Leaves out of a merge what has come back already; returns the size of the rest.

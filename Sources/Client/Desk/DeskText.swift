@@ -10,6 +10,13 @@ enum DeskText {
         return place + (began.caveat == nil ? "" : "; later changes may be missing")
     }
 
+    /// Names the files whose last changes an attempt has not passed on.
+    static func unfinished(_ names: String, attempt: Int, of task: String) -> String {
+        let arguments = StoppedAttempts.copyArguments(ofAttempt: attempt, of: task)
+        return "attempt \(attempt) was stopped while it was writing \(names), so those changes are "
+            + "left out; to get them, run: client cp \(arguments.joined(separator: " "))"
+    }
+
     static func warning(_ warning: CheckpointWarningView) -> String {
         "changed files are only on the task's node for now: \(warning.message)"
     }
@@ -18,4 +25,14 @@ enum DeskText {
 extension TaskView {
     /// Whether it is a desk without `--checkpoint`.
     var isPlainDesk: Bool { spec?.desk == true && spec?.checkpoint == nil }
+
+    /// Why its latest checkpoint was not stored, in the words for this kind of task.
+    var warningText: String? {
+        checkpointWarning.map { isPlainDesk ? DeskText.warning($0) : CheckpointText.warning($0) }
+    }
+
+    /// Where an attempt began, in those words.
+    func startText(_ began: AttemptStartView) -> String {
+        isPlainDesk ? DeskText.start(began) : CheckpointText.start(began)
+    }
 }

@@ -25,7 +25,8 @@ struct FileReturn: Sendable {
     ///
     /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
     func run(for task: TaskView) async -> Int32? {
-        let notices = await StoppedAttempts(api: api, task: task).notices()
+        // A desk has named what an attempt left behind when that happened.
+        let notices = desk == nil ? await StoppedAttempts(api: api, task: task).notices() : []
         defer { for notice in notices { Output.error(notice) } }
         if task.ranks == nil, let error = task.outputs?.error {
             Output.error(

@@ -32,15 +32,19 @@ extension StatusPage {
             ", every \(DurationText.precise(.seconds($0)))"
         }
         let none = task.array != nil ? "one for each member" : task.isTerminal ? "none" : "none yet"
-        var fields: [Field] = [("Checkpoint", folders.joined(separator: " ") + (interval ?? ""))]
+        var fields: [Field] = [
+            task.isPlainDesk
+                ? ("Desk", "changed files are stored while it runs")
+                : ("Checkpoint", folders.joined(separator: " ") + (interval ?? ""))
+        ]
         fields += task.checkpoint.map { keptFields("Newest", $0) } ?? [("Newest", none)]
         fields += task.previousCheckpoint.map { keptFields("Previous", $0) } ?? []
         fields += (task.setAside ?? []).flatMap { keptFields("Set aside", $0) }
-        fields.append(("Warning", task.checkpointWarning.map(CheckpointText.warning)))
+        fields.append(("Warning", task.warningText))
         fields.append(("Warning", task.checkpointRemark?.message))
         for attempt in task.attempts {
             guard let began = attempt.began else { continue }
-            fields.append(("Began", "attempt \(attempt.attempt) \(CheckpointText.start(began))"))
+            fields.append(("Began", "attempt \(attempt.attempt) \(task.startText(began))"))
         }
         return fields + suspectFields
     }

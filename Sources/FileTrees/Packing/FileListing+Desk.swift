@@ -21,4 +21,34 @@ extension FileListing {
             }
         }
     }
+
+    /// Names the files whose last changes a desk lacks because its program was cut short.
+    ///
+    /// Each is an empty file among the `CheckpointMarks`, and only the first few are named.
+    package mutating func markUnfinished(_ paths: Set<TreePath>) {
+        let top = CheckpointMarks.unfinishedFolder
+        items = items.filter { !top.contains($0.key) }
+        for path in paths.sorted().prefix(WorkRules.ignoredCountMax) {
+            guard let mark = TreePath(valid: top.bytes + [.slash] + path.bytes) else { continue }
+            items[mark] = Item(
+                entry: TreeEntry(path: mark, kind: .file, mode: 0o644, modifiedNanoseconds: 0))
+        }
+    }
+}
+
+extension CheckpointMarks {
+    fileprivate static let unfinishedFolder = folder.appending(ArraySlice("unfinished".utf8))
+
+    /// The files that `FileListing.markUnfinished` has named in a tree.
+    package static func unfinished(in manifest: TreeManifest, from source: some BlobSource) throws
+        -> PathTally
+    {
+        var tally = PathTally()
+        try manifest.forEachEntry(from: source) { entry in
+            guard entry.kind == .file, unfinishedFolder.contains(entry.path) else { return }
+            let bytes = entry.path.bytes.dropFirst(unfinishedFolder.bytes.count + 1)
+            tally.add(TreePath(unchecked: Array(bytes)))
+        }
+        return tally
+    }
 }

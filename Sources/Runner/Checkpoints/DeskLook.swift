@@ -44,6 +44,8 @@ struct DeskLook {
         return open.union(later.open).union(changed).union(new)
     }
 
+    func hasFile(_ path: TreePath) -> Bool { entries[path]?.kind == .file }
+
     /// The regular files that have changed at or after a time.
     func files(changedSince time: WallTime) -> [TreePath] {
         entries.filter {

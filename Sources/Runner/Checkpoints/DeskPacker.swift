@@ -11,6 +11,8 @@ struct DeskPacker: Sendable {
         var paths: Set<TreePath>
         /// Whether the named folders are among it.
         var hasNamed = false
+        /// Whether no later tree will have those paths' changes, so that the user must be told.
+        var isFinal = false
     }
 
     let folder: CheckpointFolder
@@ -69,6 +71,7 @@ struct DeskPacker: Sendable {
             let old = try before.map { try FileListing($0.tree, from: $0.reader) } ?? FileListing()
             files.take(doubts.paths, from: old)
             files.take(Set(namedPaths), from: doubts.hasNamed ? old : named ?? old)
+            files.markUnfinished(doubts.isFinal ? doubts.paths.filter(look.hasFile) : [])
             // An empty tree is needed only to say that earlier changes are undone.
             if files.items.isEmpty, previous == nil, folder.lastTree == nil { return .unchanged }
             let tree = try files.write(into: writer)
@@ -87,7 +90,7 @@ struct DeskPacker: Sendable {
         let isKilled = request.occasion == .killed
         let wasCutShort = isKilled || request.occasion == .failed && stop != nil
         let look = try self.look(open: wasCutShort ? DeskWriters.recorded(in: folder) : [])
-        var doubts = Doubts(paths: look.open)
+        var doubts = Doubts(paths: look.open, isFinal: true)
         if isKilled {
             let now = WallTime(milliseconds: FolderSurvey.nowNanoseconds / 1_000_000)
             let unseen = (Files.written(paths.exitFile) ?? now) + (.zero - Self.unseenTime)

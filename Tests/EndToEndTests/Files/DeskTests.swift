@@ -81,6 +81,7 @@ struct DeskTests {
                 [ "$(ls -A | xargs)" = '.gitignore both both.task later nb results server.log unwanted' ]
                 holds nb 4; holds both mine; holds both.task 4; holds later mine; holds results/plot 1
                 [ "$(told 'kept both')" = 1 ]; [ "$(told 'began with the files')" = 2 ]
+                [ "$(told "attempt 1 was stopped while it was writing 'server.log'")" = 1 ]
                 [ "$(told '[Cc]heckpoint')" = 0 ]
                 """#)
         }
