@@ -32,7 +32,7 @@ import Testing
         try trip.local("echo mine > f")
         try trip.task("echo 2 > g")
         try trip.fetch(after: history, isWhole: isWhole)
-        #expect(try trip.files == "f=mine g=2" && trip.notes.isEmpty)
+        #expect(try [trip.files, trip.kept] == ["f=mine g=2", ""])
     }
 
     @Test func `what has not changed is not written again`() throws {
