@@ -106,6 +106,44 @@ struct KeptWorkTripTests {
             """#)
     }
 
+    @Test func `a folder that is set aside is announced, and can be copied and resumed from`()
+        async throws
+    {
+        try await run(
+            #"""
+            client run --name cut --here --checkpoint ckpt --checkpoint-every 1s sh -c '
+                [ ! -e ckpt/n ] || exec cat ckpt/n
+                trap "echo half >ckpt/n; kill -9 $$" TERM
+                echo whole >ckpt/n; sleep 600 & wait' 2>"$OWN/told" &
+            await shows cut '^Newest: .* ago'
+            id=$(client status -o name cut); client cancel $id; wait $! || true
+            grep 'aside as [0-9a-f]*: the program was cut short' "$OWN/told"
+            holds ckpt/n whole
+            eval "$(printed $id 'Set aside:' Copy)"; holds checkpoint-*/ckpt/n half
+            resumed=$(eval "$(printed $id 'Set aside:' Resume)")
+            client wait $resumed; logged $resumed half
+            """#)
+    }
+
+    @Test func `cp prefers the live files and the outputs to a checkpoint of all files`()
+        async throws
+    {
+        try await run(
+            #"""
+            echo input >gone
+            id=$(client run -d --here --checkpoint . --checkpoint-every 1h --restart on-failure:1 sh -c '
+                [ -e state ] || { rm gone; echo 1 >state; exit 1; }
+                trap "echo 3 >state; exit 0" USR1; echo 2 >state; echo up; sleep 600 & wait')
+            await logged $id up
+            [ "$(client cp $id:state -)" = 2 ]
+            eval "$(printed $id Newest: Copy)"
+            holds checkpoint-*/state 1; [ "$(ls -A checkpoint-*)" = state ]
+            client kill -s USR1 $id; client wait $id
+            [ "$(client cp $id:state -)" = 3 ]
+            if shows $id ^Notice; then false; fi
+            """#)
+    }
+
     @Test func `a member is retried from the checkpoint that status names`() async throws {
         try await run(
             #"""
