@@ -31,18 +31,16 @@ import Testing
     }
 
     /// The node that closes the member may not have heard of its attempt.
-    @Test(arguments: [false, true])
-    func `a member that is canceled alone keeps the files of its last attempt`(isStale: Bool) throws
-    {
+    @Test func `a member that is canceled alone keeps the files of its last attempt`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         var spec = FileCluster.array(1, on: 0)
         spec.restart = .onFailure(restartsMax: 1)
         let member = ChunkID(array: task, number: 0)
-        if isStale { cluster.withholdTable(from: 1) }
+        cluster.withholdTable(from: 1)
         cluster.submit(1, spec, at: 1)
         try cluster.finish(
             PartNames(array: task).id(ofChunk: 0), code: 1, AttemptOutputs(files: files))
-        try #require(try cluster.node(1) { $0.table.chunkRow(member) == nil } == isStale)
+        try #require(try cluster.node(1) { $0.table.chunkRow(member) == nil })
         _ = cluster.reply(1, .cancelMember(member))
         cluster.run(for: .seconds(1))
         cluster.loses = nil

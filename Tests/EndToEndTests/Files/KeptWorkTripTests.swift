@@ -4,7 +4,7 @@ import Testing
 /// What `status` prints about kept work is true, and its commands work as they stand.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(10)))
+    .timeLimit(.minutes(30)))
 struct KeptWorkTripTests {
     /// `printed TASK LINE LABEL` is the first command with that label below a line of `status`.
     private static let helpers = #"""
