@@ -1,6 +1,7 @@
 import ControlAPI
 import FileTrees
 import Model
+import NIOHTTP1
 
 /// Brings the files of an attached task back when it has ended, or says where they are.
 struct FileReturn: Sendable {
@@ -26,7 +27,7 @@ struct FileReturn: Sendable {
     /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
     func run(for task: TaskView) async -> Int32? {
         // A desk has named what an attempt left behind when that happened.
-        let notices = desk == nil ? await StoppedAttempts(api: api, task: task).notices() : []
+        let notices = desk == nil ? await stoppedAttempts(of: task) : []
         defer { for notice in notices { Output.error(notice) } }
         if task.ranks == nil, let error = task.outputs?.error {
             Output.error(
@@ -68,6 +69,13 @@ struct FileReturn: Sendable {
                     + "again, run: \(command)")
             return failure.code
         }
+    }
+
+    /// The view that ends a log lacks the outputs of earlier attempts, so the task is asked for.
+    private func stoppedAttempts(of task: TaskView) async -> [String] {
+        guard task.checkpoint != nil, task.attempts.count > 1 else { return [] }
+        let whole = try? await api.connection.ask(.GET, APIPaths.task(task.id), as: TaskView.self)
+        return await StoppedAttempts(api: api, task: whole ?? task).notices()
     }
 
     private func download(_ tree: FileTree, omitting omission: PathOmission, of task: TaskView)
