@@ -20,17 +20,17 @@ struct CheckpointCoverage {
     ) throws {
         folders = checkpoint.paths
         guard checkpoint.coversWork else { return }
-        func paths(in tree: BlobDigest) throws -> [TreePath] {
+        func paths(in tree: BlobDigest, withFolders: Bool) throws -> [TreePath] {
             let source = sourceOf(tree)
             var paths: [TreePath] = []
             try TreeManifest(root: tree, from: source).forEachEntry(from: source) {
-                paths.append($0.path)
+                if withFolders || $0.kind != .folder { paths.append($0.path) }
             }
             return paths
         }
-        saved = Set(try paths(in: checkpoint.files.tree().digest))
+        saved = Set(try paths(in: checkpoint.files.tree().digest, withFolders: true))
         for tree in outputs {
-            for path in try paths(in: tree) where !saved.contains(path) {
+            for path in try paths(in: tree, withFolders: false) where !saved.contains(path) {
                 ignoring.insert(Self.folder(of: path))
             }
         }
