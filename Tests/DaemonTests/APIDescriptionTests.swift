@@ -158,6 +158,7 @@ import Testing
         var drain = DrainStatusView(node: "n", state: "draining")
         (drain.reason, drain.since, drain.deadline) = ("r", "t", "t")
         (drain.secondsLeft, drain.waitingFor) = (1, "tasks")
+        (drain.unsaved, drain.stalled) = ([], true)
         var health = HealthView(
             healthy: true, canStartWork: true, summary: "s", tolerance: "t", node: "n")
         health.unconfirmed = 0
@@ -190,7 +191,7 @@ import Testing
                 command: "c"),
             "UsageReport": UsageReport(since: "t", until: "t", oldestTask: "t", submitters: []),
             "SubmitterUsage": SubmitterUsage(submitter: "s"),
-            "Retry": RetryRequest(id: "i", ack: "1", fresh: true),
+            "Retry": RetryRequest(id: "i", ack: "1", fresh: true, from: "f"),
             "Cancel": CancelRequest(names: [], labels: [], submitter: "s"),
             "CancelFrame": CancelFrame(ids: [], count: 0, error: "e"),
         ]

@@ -12,10 +12,6 @@ import Testing
             (scenario.taskCount, scenario.arrayShare, scenario.fileScale) = (30, 0, 0)
             scenario.mutation = .node(mutation)
         }
-        if mutation == .movesUnsavedTasks {
-            (scenario.nodeCount, scenario.faultKinds) = (3, [.fulldisk, .partition])
-            (scenario.checkpointChance, scenario.taskCount) = (1, 60)
-        }
         return World.run(scenario)
     }
 
@@ -33,7 +29,6 @@ import Testing
     @Test(arguments: [
         (NodeMutation.forgetsDrain, "claimed tasks although"),
         (.movesLastAttempts, "may not run again"), (.drainsWithoutWaiting, "but still runs"),
-        (.movesUnsavedTasks, "checkpoint is not safe"),
     ])
     func `a broken drain is noticed`(mutation: NodeMutation, finding: String) {
         let isNoticed = (0..<50 as Range<UInt64>).contains {

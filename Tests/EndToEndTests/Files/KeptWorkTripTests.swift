@@ -14,7 +14,7 @@ struct KeptWorkTripTests {
         """#
 
     private func run(nodes: Int = 1, _ script: String) async throws {
-        try await TestCluster.run(of: nodes) { cluster in
+        try await TestCluster.run(of: nodes, options: ["--allow-host-network"]) { cluster in
             let folder = cluster.folder.appendingPathComponent("user")
             try await UserShell(folder: folder, node: cluster.nodes[0]).run(Self.helpers + script)
         }
@@ -71,13 +71,13 @@ struct KeptWorkTripTests {
             esac
             exit 1
             END
-            chmod +x job; mkdir "$OWN/s"
-            options="-d --here --checkpoint ckpt -v $OWN/s:/s"
+            chmod +x job; shared=$(dirname "$OWN")/shared; mkdir -p "$shared"
+            options="-d --here --checkpoint ckpt -v $shared:/s"
             two=$(client run $options --restart on-failure:1 ./job); exits 1 client wait $two
             three=$(client run $options --restart on-failure:2 ./job); exits 1 client wait $three
             if shows $two 'failed before'; then false; fi
             again=$(client retry $two); exits 1 client wait $again
-            touch "$OWN/s/mended"
+            touch "$shared/mended"
             for task in $three $again; do
                 resumed=$(eval "$(printed $task 'Notice: .*failed before it changed' Resume)")
                 client wait $resumed; logged $resumed resumed
