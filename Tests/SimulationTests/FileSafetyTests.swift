@@ -97,6 +97,10 @@ import Testing
                 .checkpointImported,
             ]
         ) { ($0.checkpointChance, $0.arrayShare) = (1, 0.35) },
+        Exercise(
+            testDescription: "ranks have checkpoints", faults: [.crash],
+            paths: [.roundMerged, .finalRoundMerged, .roundRepeated]
+        ) { ($0.checkpointChance, $0.rankChance) = (1, 1) },
     ]
 
     @Test(arguments: exercises)

@@ -30,7 +30,7 @@ struct KeptWorkTripTests {
             exits 0 client run --name film $options sh -c "$render" frames
             said "lack what attempt 1 wrote outside the checkpoint: 'frames/1'; run: client cp --attempt 1"
             [ "$(ls frames)" = 2 ]
-            eval "$(printed film 'Notice: .*frames/1' Copy)"
+            eval "$(printed film 'Notice: .*frames.1' Copy)"
             holds attempt-1/frames/1 1; [ ! -e attempt-1/ckpt ]
             [ "$(client cp --attempt 1 film:ckpt/n -)" = x ]
             exits 0 client cp film: all/; said "'frames/1'"
@@ -50,7 +50,7 @@ struct KeptWorkTripTests {
                 [ ! -e ckpt/0 ] || { echo second >last$r; exit; }
                 echo $r >ckpt/$r; echo $r >first$r; echo up $r; sleep 600 & wait'
             await logged pair 'up 0'; await logged pair 'up 1'
-            node=$(client status pair | sed '1,/^RANK/d' | grep -o 'node[12]' | tail -n 1)
+            node=$(client status pair -o json | jq -r '.ranks[1].node')
             client nodes drain --deadline 0s $node
             await shows pair "^Notice: .*will lack what attempt 1 .*'first0' and 1 more"
             client nodes resume $node; client wait pair
