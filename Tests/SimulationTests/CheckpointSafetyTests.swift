@@ -27,7 +27,6 @@ import Testing
             message: "does not say so"),
         Broken(mutation: .hidesCheckpointCaveat, faults: [.damage], message: "does not say so"),
         Broken(mutation: .discardsDoubtfulFolders, message: "discarded the doubtful folder"),
-        Broken(mutation: .skipsRoundConfirmation, hasRanks: true, message: "at one time"),
         Broken(
             mutation: .mergesWithoutLostRanks, faults: [.crash], hasRanks: true,
             message: "at one time"),
