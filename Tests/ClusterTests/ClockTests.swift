@@ -113,6 +113,22 @@ import Testing
         #expect(cluster.hasStarted(1))
     }
 
+    @Test func `a restarted only voter waits a minute for two peers that could outvote it`() throws
+    {
+        let cluster = try FileCluster(2)
+        cluster.stop(1)
+        cluster.run(for: .seconds(30))
+        try cluster.add()
+        cluster.stop(2)
+        cluster.submit(1, cluster.delayed(by: 600, on: 0))
+        try cluster.start(0)
+        cluster.setClock(of: 0, ahead: 3_600)
+        cluster.run(for: ClockReadings.lifetime - .seconds(1))
+        #expect(!cluster.hasStarted(1))
+        cluster.run(for: ClockAgreement.pollInterval * 2)
+        #expect(cluster.hasStarted(1))
+    }
+
     @Test func `clocks are compared only while a task waits, and a cancel ends the wait`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         var count = 0

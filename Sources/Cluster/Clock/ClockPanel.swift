@@ -16,6 +16,10 @@ struct ClockPanel: Equatable, Sendable {
     let hasQuorum: Bool
     /// Whether the cluster has other members, dead ones included.
     let hasOtherMembers: Bool
+    /// Whether the node has just started, and has enough other members to outvote its clock.
+    ///
+    /// That is when a clock is most likely wrong, and when peers are most likely just not reached yet.
+    var awaitsPeers = false
 }
 
 extension ClockPanel {

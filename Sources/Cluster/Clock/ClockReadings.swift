@@ -48,6 +48,7 @@ struct ClockReadings: Sendable {
         guard let panel, panel.hasQuorum, now - panelChosen <= ClockReadings.lifetime else {
             return .unknown
         }
+        if panel.awaitsPeers, isCutOff, readings.isEmpty { return .unknown }
         let times = readings.filter { isCutOff || now - $0.taken <= ClockReadings.lifetime }
             .filter { $0.asked >= start ?? $0.asked }.map { $0.clock.time(at: now) }
         let size = 1 + max(panel.peers.count, times.count) + panel.absentVoterCount

@@ -17,6 +17,11 @@ extension Membership {
     var isLastMember: Bool {
         members.allSatisfy { $0.id == id || $0.state == .left || $0.state == .evicted }
     }
+
+    /// How many other members there are, dead ones included.
+    var otherMemberCount: Int {
+        members.count { $0.id != id && $0.state != .left && $0.state != .evicted }
+    }
 }
 
 extension MembershipState {

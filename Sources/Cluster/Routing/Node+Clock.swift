@@ -4,9 +4,11 @@ import Model
 /// Routes the comparison of clocks, and the alarms that depend on it.
 extension Node {
     mutating func checkClocks(at now: Instant, emit: (NodeEffect) -> Void) {
-        let panel = ClockPanel(
+        var panel = ClockPanel(
             of: id, reachable: features.peers(with: .schedules), voters: lock.voters,
             hasOtherMembers: !membership.isLastMember)
+        panel.awaitsPeers =
+            now - lifecycle.started < ClockReadings.lifetime && membership.otherMemberCount > 1
         let own = clock.wall.time(at: now)
         perform(clock.agreement.step(panel, own: own, at: now), at: now, emit: emit)
         for user in ClockUser.allCases {
