@@ -142,6 +142,23 @@ import Testing
         #expect(cluster.checkpointRequests(of: ranks[1]).isEmpty)
     }
 
+    @Test(arguments: [true, false])
+    func `an ended task says if a rank has left files and no part`(hasPart: Bool) throws {
+        let (cluster, ranks) = try running(every: .seconds(600))
+        let result: CheckpointResult = hasPart ? .stored(tree(2)) : .unchanged
+        cluster.tell(ranks[1].node, .container(ranks[1].id, .exited(ExitStatus(code: 0))))
+        try cluster.answer(ranks[1], result)
+        cluster.store(AttemptOutputs(files: tree(3)), of: ranks[1].id, on: ranks[1].node)
+        cluster.tell(ranks[0].node, .container(ranks[0].id, .exited(ExitStatus(code: 0))))
+        try answer("read", of: ranks[0], in: cluster, .stored(tree(1)))
+        try answer("merge", of: ranks[0], in: cluster, .stored(tree(9)))
+        cluster.conclude(ranks[0])
+        cluster.pass(5) { cluster.state(1) == .complete }
+        let status = try cluster.status(task, at: ranks[0].node)
+        #expect(status.state == .complete && status.checkpoint?.tree == tree(9))
+        #expect(status.checkpointRemark?.cause == (hasPart ? nil : .rankZeroOnly))
+    }
+
     @Test func `release 0.3.0, which keeps the larger bytes, agrees with every join`() throws {
         var random = SeededGenerator(seed: 7)
         func draw() -> CheckpointExtras {

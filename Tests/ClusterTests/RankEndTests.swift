@@ -128,6 +128,19 @@ import Testing
         #expect(!cluster.wasStopped(rank) && report.unmovable == [task])
     }
 
+    @Test func `all ranks get the stop signal while a drained one still saves`() throws {
+        let cluster = try FileCluster.forRanks(4)
+        cluster.submit(1, FileCluster.ranked(3))
+        let ranks = try cluster.ranks(3, of: 1)
+        let node = try cluster.node(ranks[1].node) { $0.id }
+        _ = cluster.reply(0, .drain(node, .start(deadline: .zero)))
+        cluster.pass(1)
+        #expect(ranks.allSatisfy(cluster.wasStopped))
+        for rank in ranks { cluster.end(rank) }
+        cluster.conclude(ranks[0])
+        _ = try cluster.ranks(3, of: 1, attempt: 2)
+    }
+
     @Test func `a restarted daemon goes on waiting for the other ranks`() throws {
         let cluster = try FileCluster.forRanks(3)
         cluster.submit(1, FileCluster.ranked(2))

@@ -142,7 +142,7 @@ import Testing
         (progress.retryOf, progress.omittedMembers) = ([], 1)
         var chunk = ChunkView(number: 0, indices: "1", state: "failed")
         (chunk.failedIndices, chunk.exitCode) = ("1", 1)
-        (chunk.node, chunk.outputs) = ("n", OutputsView())
+        (chunk.node, chunk.outputs, chunk.attempt) = ("n", OutputsView(), 2)
         let task = TaskView(id: "i", state: "queued", command: ["a"], submitted: "t")
         let tree = TreeView(digest: nil, sizeBytes: 1, entries: 1)
         var add = AddScheduleRequest(cron: "c", spec: SpecView(command: []))

@@ -47,6 +47,12 @@ import TreeFixtures
                 })
         }
 
+        /// Leaves only the destination of a rank's last move, as after a restart of its daemon.
+        func forgetSource(_ rank: Int) throws {
+            let last = moves[rank].count - 1
+            moves[rank][last].source = try #require(moves[rank][last].destination)
+        }
+
         /// Takes a round, and returns its files as "path=text".
         func round() throws -> [String] {
             shared = SharedFolder(after: last)
@@ -187,6 +193,19 @@ import TreeFixtures
         #expect(
             ranks.shared.obstacle == .overtaken(try TreePath("c/tmp/s1"), writer: 1, renamer: 0))
         ranks.write(0, "c/tmp/s0", "2")
+        try ranks.move(0, "c/tmp", to: "c/2")
+        #expect(try ranks.round().suffix(2) == ["c/2/s0=2", "c/2/s1=2"])
+        #expect(ranks.shared.obstacle == nil)
+    }
+
+    @Test func `after a rename that was not seen, no round counts until the next rename`() throws {
+        let ranks = Ranks(2)
+        for rank in 0..<2 { ranks.write(rank, "c/tmp/s\(rank)", "1") }
+        try ranks.move(0, "c/tmp", to: "c/1")
+        try ranks.forgetSource(0)
+        _ = try ranks.round()
+        #expect(ranks.shared.obstacle == .unseenRename(to: try TreePath("c/1"), renamer: 0))
+        for rank in 0..<2 { ranks.write(rank, "c/tmp/s\(rank)", "2") }
         try ranks.move(0, "c/tmp", to: "c/2")
         #expect(try ranks.round().suffix(2) == ["c/2/s0=2", "c/2/s1=2"])
         #expect(ranks.shared.obstacle == nil)

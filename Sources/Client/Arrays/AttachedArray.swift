@@ -19,6 +19,7 @@ final class AttachedArray {
     private var unstoredCount = 0
     private var failureCount = 0
     private var notices = FileNotices()
+    private var resumed: ResumedMembers
 
     /// How many failed members get a message of their own.
     private static let failuresShownMax = 10
@@ -32,6 +33,7 @@ final class AttachedArray {
         feed = ChunkFeed(of: array.id, connection)
         let files = submission.fileReturn
         self.files = files
+        resumed = ResumedMembers(of: array, files.api)
         download =
             files.isWanted
             ? ArrayDownload(
@@ -106,6 +108,7 @@ final class AttachedArray {
 
     private func takeFiles(of chunks: [ChunkView]) async throws {
         notices.show(chunks)
+        await resumed.note(chunks)
         if let download { return try await download.merge(chunks) }
         for chunk in chunks {
             guard let error = chunk.outputs?.error else { continue }
@@ -117,6 +120,7 @@ final class AttachedArray {
     }
 
     private func reportFiles(of ended: TaskView) {
+        defer { resumed.report() }
         let command = FileReturn.command(for: array.id)
         guard let download else {
             guard keptSizeBytes > 0 else { return }

@@ -33,12 +33,13 @@ struct StoppedAttempts: Sendable {
     }
 
     /// The findings as lines for standard error.
-    func notices() async -> [String] {
+    func notices(on member: String? = nil) async -> [String] {
         await findings().map { finding in
             let command = finding.attempt.map {
                 Self.copyArguments(ofAttempt: $0, of: task.id).joined(separator: " ")
             }
-            return "client: \(finding.text)" + (command.map { "; run: client cp \($0)" } ?? "")
+            return "client: \(member.map { "\($0): " } ?? "")\(finding.text)"
+                + (command.map { "; run: client cp \($0)" } ?? "")
         }
     }
 

@@ -34,6 +34,19 @@ struct RankReport {
         }
     }
 
+    /// Says that an ended task's checkpoint is rank 0's alone, which release 0.3.0 did not record.
+    func remark(on task: TaskStatus) -> CheckpointRemark? {
+        guard task.state.isTerminal, task.checkpoint != nil, task.checkpointWarning == nil
+        else { return nil }
+        let partless = task.ranks.dropFirst().first { rank in
+            guard let token = rank.attempt?.token, rank.outputs.files != nil else { return false }
+            return context.table.record(rank.id)?.row(token)?.outputs.checkpoint == nil
+        }
+        return partless.map {
+            CheckpointRemark(.rankZeroOnly, detail: "the node of rank \($0.number)")
+        }
+    }
+
     /// Why a queued task does not begin to gather, although enough nodes could run it.
     func rivalry(of task: TaskRecord) -> WaitReason? {
         let membership = context.membership

@@ -100,7 +100,10 @@ package struct WaitReport {
     func status(of record: TaskRecord) -> TaskStatus {
         var status = StatusReport.task(record, membership)
         status.waitsFor = standingWait(of: record)?.reason
-        if record.spec.leadsRanks { status.ranks = ranks.statuses(of: record) }
+        if record.spec.leadsRanks {
+            status.ranks = ranks.statuses(of: record)
+            status.checkpointRemark = status.checkpointRemark ?? ranks.remark(on: status)
+        }
         if !record.spec.dependencies.isEmpty {
             status.dependencies = dependencies(of: record).statuses
         }

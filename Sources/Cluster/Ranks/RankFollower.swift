@@ -34,4 +34,14 @@ enum RankFollower {
         let mayStart = roster.stage == .started || mutation.isOn(.startsOutsideRoster)
         return allocation.isCreated && mayStart ? .rank(id, .start) : nil
     }
+
+    /// Has all ranks stop with one that its node stops, since a save on the stop signal may need them all.
+    static func announcement(of allocation: Allocation, _ context: RankContext) -> Action? {
+        guard allocation.endCause == .drained || allocation.endCause == .handedBack,
+            let task = allocation.spec.owningTask, var roster = context.table.record(task)?.roster,
+            roster.token == allocation.claim.rank?.attempt, roster.stage == .started
+        else { return nil }
+        roster.stage = .stopping
+        return .table(.writeRoster(task, roster))
+    }
 }

@@ -81,6 +81,7 @@ struct TaskRanks: Sendable {
         gatherings = Gatherings(among: gathering, own: own, context, mutation)
         var actions = live.compactMap { RankFollower.step($0, context, mutation) }
             .map(Action.supervisor)
+        actions += live.compactMap { RankFollower.announcement(of: $0, context) }
         let former = leaders
         leaders = [:]
         for zero in live where zero.spec.leadsRanks {

@@ -101,9 +101,11 @@ package struct ChunkView: Codable, Hashable, Sendable {
     package var outputs: OutputsView?
     /// False if its log is known to have nothing to show, so that nobody needs to ask for it.
     package var hasOutput = true
+    /// The number of its last attempt, unless that is its first.
+    package var attempt: Int?
 
     enum CodingKeys: String, CodingKey {
-        case number, indices, state, reason, node, outputs
+        case number, indices, state, reason, node, outputs, attempt
         case failedIndices = "failed_indices"
         case exitCode = "exit_code"
         case hasOutput = "has_output"

@@ -22,6 +22,9 @@ package struct FolderMove: Hashable, Sendable {
         self.nanoseconds = nanoseconds
     }
 
+    /// Whether all that is known is that the folder has come from somewhere: `source` is its new path.
+    var isUnseen: Bool { source == destination }
+
     /// Where a path is afterwards; `nil` when it is gone.
     package func place(of path: TreePath) -> TreePath? {
         guard source.contains(path) else { return path }

@@ -21,6 +21,8 @@ package struct SharedFolder {
         case overtaken(TreePath, writer: Int, renamer: Int)
         /// A rank has written into a folder outside the checkpoint, which another one then moved into it.
         case movedIn(TreePath, writer: Int)
+        /// A rank has renamed a folder to this unseen, and another's files may belong in it.
+        case unseenRename(to: TreePath, renamer: Int)
     }
 
     private struct Change {
@@ -53,6 +55,8 @@ package struct SharedFolder {
     private var carried: [FileListing.Item] = []
     private var removed: [TreePath] = []
     private var outside: [(rank: Int, folders: Set<TreePath>)] = []
+    /// The ranks whose last rename was not seen, with the paths that they have.
+    private var unseen: [(rank: Int, destination: TreePath, paths: Set<TreePath>)] = []
 
     /// Begins a round, after the one that gave this folder.
     package init(after last: (listing: FileListing, memory: Memory)?) {
@@ -87,7 +91,12 @@ package struct SharedFolder {
             }
         }
         removed += known.keys.filter { now[$0] == nil }
-        moves.add(own, of: rank, leaving: part.listing)
+        moves.add(own.filter { !$0.isUnseen }, of: rank, leaving: part.listing)
+        if let rename = own.last(where: { $0.destination != nil }), rename.isUnseen,
+            initial[rename.source] == nil
+        {
+            unseen.append((rank, rename.source, Set(now.keys)))
+        }
         outside.append((rank, notes.outside))
         memory.ranks[rank] = Memory.Rank(
             lastMove: own.last?.number ?? before.lastMove, versions: now)
@@ -125,6 +134,12 @@ package struct SharedFolder {
             obstacle = .movedIn(move.source, writer: rank)
         }
         listing.items = listing.items.filter { belongs($0.key) }
+        for (rank, destination, paths) in unseen
+        where listing.items.contains(where: {
+            $0.value.entry.kind == .folder && !paths.contains($0.key)
+        }) {
+            obstacle = .unseenRename(to: destination, renamer: rank)
+        }
     }
 
     private mutating func place(of change: Change) -> TreePath? {

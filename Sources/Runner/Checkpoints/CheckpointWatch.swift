@@ -60,8 +60,9 @@ final class CheckpointWatch: @unchecked Sendable {
         (self.folder, self.paths, self.packer) = (folder, paths, packer)
         activity = FolderActivity(of: folder, processes: processes)
         desk = DeskPacker(folder, packer).map { DeskWatch($0, processes: processes) }
-        let isRank = PartPacker(folder: folder, blobs: packer.blobs).isPrepared
-        journal = isRank ? FolderJournal(of: folder) : nil
+        journal = PartPacker(folder: folder, blobs: packer.blobs).prepared.flatMap {
+            FolderJournal(of: folder, started: $0)
+        }
         quietTime = max(CheckpointPacker.quietTimeMin, min(folder.interval / 30, Self.quietTimeMax))
         queue.async { [self] in tick() }
     }

@@ -6,9 +6,9 @@ import Model
 
 /// Notes which folders a rank renames or removes in its checkpoint.
 ///
-/// Two readings can't tell that: `tmp` is usually made, filled and renamed between them. What happens
-/// while no daemon runs, or in folders beyond `watchesMax`, is missed; such a move takes only the rank's
-/// own files along.
+/// Two readings can't tell that: `tmp` is usually made, filled and renamed between them. Of a rename
+/// while no daemon ran, only the new name is known. A move in folders beyond `watchesMax` is missed, and
+/// takes only the rank's own files along.
 final class FolderJournal: @unchecked Sendable {
     /// How many folders are watched, those nearest to the top first.
     static let watchesMax = 4_096
@@ -29,12 +29,13 @@ final class FolderJournal: @unchecked Sendable {
     private var isSaved = true
 
     /// Goes on with the moves that are on disk; `nil` if the kernel has no inotify instance left.
-    init?(of folder: CheckpointFolder) {
+    init?(of folder: CheckpointFolder, started: WallTime) {
         let inotify = inotify_init1(Int32(IN_CLOEXEC | IN_NONBLOCK))
         guard inotify >= 0 else { return nil }
         (self.folder, self.inotify, moves) = (folder, inotify, Self.savedMoves(of: folder))
         source = DispatchSource.makeReadSource(fileDescriptor: inotify, queue: queue)
         watch(.root)
+        noteUnseenRenames(since: started)
         source.setEventHandler { [weak self] in self?.readEvents() }
         source.setCancelHandler { Glibc.close(inotify) }
         source.activate()
@@ -63,6 +64,20 @@ final class FolderJournal: @unchecked Sendable {
         var notes = RankPart.Notes()
         notes.moves = moves
         isSaved = (try? Files.replace(Self.file(of: folder), with: notes.encoded)) != nil
+    }
+
+    /// Finds the folders that were renamed while nobody watched: that sets their ctime, and not their mtime.
+    private func noteUnseenRenames(since start: WallTime) {
+        let known = Set(moves.compactMap(\.destination))
+        for path in watches.values.sorted() where !path.isRoot && !known.contains(path) {
+            guard let status = Files.status("\(folder.work.root)/\(path)") else { continue }
+            let (changed, modified) = (status.st_ctim, status.st_mtim)
+            let nanoseconds = Int64(changed.tv_sec) * 1_000_000_000 + Int64(changed.tv_nsec)
+            guard (changed.tv_sec, changed.tv_nsec) != (modified.tv_sec, modified.tv_nsec),
+                nanoseconds / 1_000_000 > start.milliseconds
+            else { continue }
+            append(FolderMove(number: 0, source: path, destination: path, nanoseconds: nanoseconds))
+        }
     }
 
     /// Whether a folder is in the checkpoint, or on the way to it.
@@ -128,12 +143,17 @@ final class FolderJournal: @unchecked Sendable {
 
     /// Records the pending move; a folder that has arrived nowhere in sight counts as removed.
     private func finishLeaving() {
-        guard var move = leaving.take()?.move else { return }
+        guard let move = leaving.take()?.move else { return }
         for (number, path) in watches where move.source.contains(path) {
             watches[number] = move.place(of: path)
             if watches[number] == nil { inotify_rm_watch(inotify, number) }
         }
         guard matters(move.source) || move.destination.map(matters) == true else { return }
+        append(move)
+    }
+
+    private func append(_ move: FolderMove) {
+        var move = move
         move.number = (moves.last?.number ?? 0) + 1
         // Removing a folder begins with those inside it.
         while move.destination == nil, let last = moves.last, last.destination == nil,

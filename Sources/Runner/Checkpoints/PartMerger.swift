@@ -109,6 +109,11 @@ extension CheckpointFailure {
                 .failed,
                 detail: "another rank moved \(name) into it without the files of rank \(writer); "
                     + "add --checkpoint \(name)")
+        case .unseenRename(let path, let renamer):
+            self.init(
+                .busy,
+                detail: "rank \(renamer) renamed a folder to \(FileTreeError.quoted("\(path)")) "
+                    + "while its daemon was down, so it may lack the other ranks' files")
         }
     }
 }

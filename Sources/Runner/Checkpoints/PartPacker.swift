@@ -15,8 +15,8 @@ struct PartPacker: Sendable {
     /// Exists for rank 0, whose part also has the files that all ranks began with.
     private var leaderMark: String { "\(folder.records)/part-leader" }
 
-    /// Whether the folder is a rank's, and this release has started its container.
-    var isPrepared: Bool { Files.exists(startFile) }
+    /// When the start was noted, if the folder is a rank's and this release has started its container.
+    var prepared: WallTime? { Files.written(startFile) }
 
     /// Notes what the folder holds before the program starts; reads no file.
     func prepare(isLeader: Bool) {
@@ -66,7 +66,7 @@ struct PartPacker: Sendable {
 
     /// The folders beside the checkpoint's that have entries, and have changed since the start.
     private var outside: Set<TreePath> {
-        guard let start = Files.written(startFile) else { return [] }
+        guard let start = prepared else { return [] }
         var found: Set<TreePath> = []
         for path in folder.paths where !path.isRoot {
             var parent = ""

@@ -55,7 +55,7 @@ struct FileScenario: Sendable {
             exits 1 client cp $id:nothing none
             said nothing
             client status $id -o json >status.json
-            [ "$(grep -o sha256: status.json | wc -l)" = 2 ]
+            [ "$(grep -o 'sha256:[0-9a-f]*' status.json | sort -u | wc -l)" = 2 ]
             { client status $id; client why $id; client list; client list -o json; } >>status.json
             exits 1 grep -aP '\x00|\\u0000|\\x00|[0-9a-f]{64}:' status.json
             """#),

@@ -36,7 +36,10 @@ struct KeptWorkTripTests {
             exits 0 client cp film: all/; said "'frames/1'"
             exits 1 client cp film:frames/1 .; said 'cp --attempt 1'
             exits 1 client cp --attempt 3 film: .; said 'keeps no attempt 3'
-            mkdir quiet; cd quiet
+            mkdir members; cd members
+            exits 0 client run --array 7 $options sh -c "$render" frames
+            said "member 7: .*wrote outside the checkpoint"
+            mkdir ../quiet; cd ../quiet
             exits 0 client run --name quiet $options sh -c "$render" ''
             if said 'outside the checkpoint' || shows quiet ^Notice; then false; fi
             """#)

@@ -91,6 +91,7 @@ extension ChunkView {
         node = task.nodeName ?? task.node.map { "\($0)" }
         outputs = OutputsView(task.outputs)
         hasOutput = task.mayHaveOutput
+        attempt = task.attempt > 1 ? task.attempt : nil
     }
 }
 
