@@ -82,8 +82,11 @@ struct ScenarioOptions: ParsableArguments {
         scenario.deviceChance = 0.3
         scenario.softwareChance = 0.3
         scenario.checkpointChance = 0.5
+        if ranks, seed % 4 == 0 { scenario.checkpointShare = 0.6 }
+        scenario.hasOversizedCheckpoints = seed % 8 == 3
         scenario.hasDashboards = seed % 4 == 3
         scenario.hasRetries = seed % 4 == 2
+        scenario.hasLeftovers = seed % 4 == 1
         scenario.drainChance = 0.3
         scenario.limitChance = 0.2
         scenario.preemptionChance = 0.3

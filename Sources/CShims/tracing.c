@@ -20,7 +20,11 @@ int magpie_await_traced_exit(pid_t pid) {
         if (info.si_code == CLD_EXITED) return info.si_status;
         if (info.si_code == CLD_KILLED || info.si_code == CLD_DUMPED) return 128 + info.si_status;
         long event = info.si_status >> 8, signal = info.si_status & 0xff;
-        if (event == PTRACE_EVENT_EXIT) return -1;
+        if (event == PTRACE_EVENT_EXIT) {
+            unsigned long status;
+            if (ptrace(PTRACE_GETEVENTMSG, pid, 0L, &status) != 0) continue;
+            return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+        }
         if (event == 0) ptrace(PTRACE_CONT, pid, 0L, signal);
         else ptrace(signal == SIGTRAP ? PTRACE_CONT : PTRACE_LISTEN, pid, 0L, 0L);
     }

@@ -1,9 +1,11 @@
 // Runs the members of an array's chunk one after another, inside the chunk's container.
 //
 //     magpie-chunk MEMBERS PROGRAM ARGS…
+//     magpie-chunk --parent GRACE_MS PROGRAM ARGS…
 //
 // MEMBERS is a file of settings, indices and entries (members.c). The members' output and results go
 // to standard output in frames (frames.c). A single member replaces this process and gets no frames.
+// The second form runs the program of any other task, or such a single member (parent.c).
 //
 // Signals from the daemon go to the current member, and after the stop signal no member starts. The
 // exit code is 0 if all members succeeded, 128 plus the signal if the chunk was stopped, 125 after an
@@ -27,8 +29,10 @@
 #include <unistd.h>
 
 #include "frames.h"
+#include "leftovers.h"
 #include "members.h"
 #include "overwrites.h"
+#include "parent.h"
 #include "process.h"
 #include "ranks.h"
 #include "system.h"
@@ -119,18 +123,26 @@ static int forward(const struct member *member, int which) {
     return (int)size;
 }
 
-static void supervise(struct member *member) {
-    while (member->code < 0) {
-        uint64_t signal_due = enforce_timeout(member), flush_due = log_flush_if_due();
-        uint64_t due = signal_due < flush_due ? signal_due : flush_due, now = now_ms();
-        int wait_ms = due <= now ? 0 : due - now > INT_MAX ? INT_MAX : (int)(due - now);
-        struct pollfd polled[] = {
-            {member->pipes[0][0], POLLIN, 0}, {member->pipes[1][0], POLLIN, 0}, {signals, POLLIN, 0}};
-        if (poll(polled, 3, wait_ms) < 0 && errno != EINTR) die("wait for a member");
-        for (int which = 0; which < 2; which++)
-            if (polled[which].revents != 0) forward(member, which);
-        if (polled[2].revents != 0) handle_signals(member);
-    }
+// Waits until there is output or a signal, and handles that, or until a time.
+static void serve(struct member *member, uint64_t due) {
+    uint64_t flush_due = log_flush_if_due(), now = now_ms();
+    if (flush_due < due) due = flush_due;
+    int wait_ms = due <= now ? 0 : due - now > INT_MAX ? INT_MAX : (int)(due - now);
+    struct pollfd polled[] = {
+        {member->pipes[0][0], POLLIN, 0}, {member->pipes[1][0], POLLIN, 0}, {signals, POLLIN, 0}};
+    if (poll(polled, 3, wait_ms) < 0 && errno != EINTR) die("wait for a member");
+    for (int which = 0; which < 2; which++)
+        if (polled[which].revents != 0) forward(member, which);
+    if (polled[2].revents != 0) handle_signals(member);
+}
+
+// The member's result stands, whatever ends this wait.
+static void wait_for_leftovers(struct member *member) {
+    if (member->cause != cause_exited || member->code > 128 || !has_live_children()) return;
+    struct leftovers leftovers = watch_leftovers(settings.grace_ms);
+    while (is_worth_waiting(&leftovers) && !is_stopped && now_ms() < member->stop_at)
+        for (uint64_t due = now_ms() + leftover_look_ms; now_ms() < due;) serve(member, due);
+    note_writer(&leftovers);
 }
 
 // Each member has new pipes, so that nothing of an earlier one can write into its output.
@@ -168,7 +180,8 @@ static bool run_member(char **command) {
         log_output(stream_errors, failure.message, strlen(failure.message));
         member.code = failure.code;
     } else {
-        supervise(&member);
+        while (member.code < 0) serve(&member, enforce_timeout(&member));
+        wait_for_leftovers(&member);
         end_leftovers(member.process);
     }
     close_pipes(&member);
@@ -205,6 +218,8 @@ int main(int argc, char **argv) {
         fputs("usage: magpie-chunk MEMBERS PROGRAM ARGS...\n", stderr);
         return 125;
     }
+    if (strcmp(argv[1], "--parent") == 0 && argc > 3)
+        return run_as_parent(argv + 3, strtoull(argv[2], NULL, 10), argv);
     char **command = argv + 2;
     settings = open_members(argv[1], command);
     if (settings.member_count > 1) return run_members(command);

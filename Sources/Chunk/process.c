@@ -66,14 +66,6 @@ static bool find(const char *program, char *path, struct failure *failure) {
     return fail(failure, 127, program, "command not found in the container");
 }
 
-// Reads the start of a file as text, which is empty if there is no such file.
-static void read_text(const char *path, char *text, size_t size) {
-    int file = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t count = file < 0 ? 0 : read(file, text, size - 1);
-    text[count < 0 ? 0 : count] = 0;
-    if (file >= 0) close(file);
-}
-
 void prepare_programs(const sigset_t *mask) {
     member_mask = *mask;
     // Orphans become children of this process, also those that have left their process group.
@@ -150,7 +142,7 @@ static bool kill_children(void) {
     return has_killed;
 }
 
-static bool has_live_children(void) {
+bool has_live_children(void) {
     pid_t reaped;
     while ((reaped = waitpid(-1, NULL, WNOHANG | __WALL)) > 0) continue;
     return reaped == 0;

@@ -1,6 +1,7 @@
 // Starts a member's program, and ends what it leaves behind.
 #pragma once
 #include <signal.h>
+#include <stdbool.h>
 #include <sys/types.h>
 
 // Why a program was not started: 127 not found, 126 not executable, 125 anything else.
@@ -17,6 +18,9 @@ pid_t start_program(char **command, int output, int errors, struct failure *fail
 
 // Runs a command in place of this process; returns only after a failure.
 void become_program(char **command, struct failure *failure);
+
+// Reaps the children that have ended; returns whether there are others.
+bool has_live_children(void);
 
 // Kills and reaps every descendant, after the program that led `group` was reaped.
 void end_leftovers(pid_t group);

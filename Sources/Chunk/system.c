@@ -22,6 +22,13 @@ uint64_t now_ms(void) {
     return offset + read_clock(CLOCK_BOOTTIME);
 }
 
+void read_text(const char *path, char *text, size_t size) {
+    int file = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t count = file < 0 ? 0 : read(file, text, size - 1);
+    text[count < 0 ? 0 : count] = 0;
+    if (file >= 0) close(file);
+}
+
 uint64_t memory_kill_count(void) {
     static bool is_opened;
     static int events;

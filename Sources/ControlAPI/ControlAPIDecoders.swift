@@ -52,6 +52,7 @@ package enum ControlAPIDecoders {
         json(NodeView.self),
         json(OutputsView.self),
         json(OverviewView.self),
+        json(RemarkView.self),
         json(PruneReply.self),
         json(PullFrame.self),
         json(PullRequest.self),

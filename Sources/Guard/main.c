@@ -10,9 +10,10 @@
 // Requests are packets on a SOCK_SEQPACKET socket, each answered by one packet:
 //
 //     arm NANOSECONDS    the timer's instant on CLOCK_BOOTTIME      armed
-//     open 1|0 [1]       a namespace that dies with this process,   opened PID INODE
+//     open 1|0 [1|0 [N]] a namespace that dies with this process,   opened PID INODE
 //                        or one that does not; with users of its
-//                        own if there is a second 1
+//                        own if there is a second 1; its process
+//                        IDs begin at N / 2^32 of their range
 //     watch PID MONITOR  end the namespace when its monitor ends    watching
 //     ping                                                          alive
 //
@@ -56,6 +57,8 @@
 #define USERS_RANGES 0x4000u
 // The most namespaces at a time; more are refused.
 #define SANDBOXES_MAX 4096
+// Where the kernel goes on when process IDs wrap around.
+#define PIDS_RESERVED 300
 // The nice value of the guard, and of the first process of each namespace.
 #define GUARD_NICE (-10)
 
@@ -103,10 +106,22 @@ static bool lock_up(void) {
            prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) == 0;
 }
 
+// Moves the count of this namespace's process IDs on; where the kernel refuses, they begin at 2.
+static void start_pids(uint32_t fraction) {
+    char text[16] = {0};
+    int limit = open("/proc/sys/kernel/pid_max", O_RDONLY | O_CLOEXEC);
+    if (limit < 0 || read(limit, text, sizeof text - 1) <= 0 || atoi(text) <= PIDS_RESERVED) return;
+    unsigned first = PIDS_RESERVED + (unsigned)((uint64_t)(atoi(text) - PIDS_RESERVED) * fraction >> 32);
+    int length = snprintf(text, sizeof text, "%u", first - 1);
+    int last = open("/proc/sys/kernel/ns_last_pid", O_WRONLY | O_CLOEXEC);
+    if (last >= 0) (void)!write(last, text, (size_t)length);
+}
+
 // Reaps orphans until it is killed; has nothing that a container could take from it.
-static _Noreturn void be_init(int go, bool is_bound) {
+static _Noreturn void be_init(int go, bool is_bound, uint32_t pids) {
     char byte;
     if (is_bound && prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) _exit(1);
+    if (pids != 0) start_pids(pids);
     // From here on it dies with the guard, which goes on only then.
     if (write(go, "", 1) != 1) _exit(1);
     prctl(PR_SET_NAME, "magpie-init");
@@ -177,7 +192,7 @@ static bool map_users(pid_t init) {
     return true;
 }
 
-static void open_sandbox(bool is_bound, bool has_users) {
+static void open_sandbox(bool is_bound, bool has_users, uint32_t pids) {
     if (is_bound && !is_armed) return answer("refused open: no lease");
     if (count == SANDBOXES_MAX) return answer("refused open: too many namespaces");
     int go[2];
@@ -186,7 +201,7 @@ static void open_sandbox(bool is_bound, bool has_users) {
     pid_t init = (pid_t)syscall(SYS_clone, flags, NULL, NULL, NULL, NULL);
     if (init == 0) {
         close(go[1]);
-        be_init(go[0], is_bound);
+        be_init(go[0], is_bound, pids);
     }
     close(go[0]);
     if (init < 0) {
@@ -224,10 +239,10 @@ static void watch(pid_t init, pid_t monitor) {
 
 static void handle(char *text) {
     long long nanoseconds;
-    int first, second;
+    int first, second = 0;
+    unsigned pids = 0;
     if (sscanf(text, "arm %lld", &nanoseconds) == 1) arm(nanoseconds);
-    else if (sscanf(text, "open %d %d", &first, &second) == 2) open_sandbox(first != 0, second != 0);
-    else if (sscanf(text, "open %d", &first) == 1) open_sandbox(first != 0, false);
+    else if (sscanf(text, "open %d %d %u", &first, &second, &pids) >= 1) open_sandbox(first != 0, second != 0, pids);
     else if (sscanf(text, "watch %d %d", &first, &second) == 2) watch(first, second);
     else if (strcmp(text, "ping") == 0) answer("alive");
     else answer("refused: unknown request");

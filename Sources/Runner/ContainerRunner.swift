@@ -309,7 +309,8 @@ package final class ContainerRunner: @unchecked Sendable {
             let paths = paths(id)
             // The log first: it may explain why the files do not fit.
             let log = logs.store(paths)
-            var outputs = work.store(files, paths)
+            let kills = runtime.processes.memoryKillCount(paths)
+            var outputs = work.store(files, paths, memoryKillCount: kills)
             outputs.log = log
             outputs.isLogUnstored = log == nil && LogReader(directory: paths.log).sizeBytes > 0
             handler(outputs)

@@ -250,6 +250,22 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --checkpoint ckpt --checkpoint-every 600s --checkpoint out --checkpoint . true
                 """#),
         OptionSample(
+            testDescription: "a local folder",
+            request: #"""
+                {"command":["true"],"files":{},"local_paths":["/p"],"delete":true}
+                """#,
+            wire: #"""
+                LgEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABdBAECL3BeAQE=
+                """#,
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"delete":true,"files":{},"grace_seconds":10,\#
+                "local_paths":["/p"],"memory":67108864,"network":"none","on_partition":"rerun",\#
+                "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --delete --here true
+                """#),
+        OptionSample(
             testDescription: "array with dependencies",
             request: #"""
                 {"command":["true"],"array":{"indices":"7,1-5:2","chunk":2,"max_parallel":3,\#

@@ -38,6 +38,8 @@ import Testing
         var again = try RunCommand.parse(Array(line.words.dropFirst(2))).spec().spec()
         // `-t` takes the size of the terminal in which the tests run.
         if again.options.terminal != nil { again.options.terminal = spec.options.terminal }
+        // `--here` takes the folder in which it runs.
+        if again.deletesLocally { again.localPaths = spec.localPaths }
         #expect(again == spec)
     }
 

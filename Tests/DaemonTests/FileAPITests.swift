@@ -156,10 +156,12 @@ import TreeFixtures
 
     @Test func `every field about files is described, and nothing else`() throws {
         let tree = TreeView(digest: "d", sizeBytes: 1, entries: 1)
+        var outputs = OutputsView(files: tree, log: tree, error: "e", lost: true, notices: [])
+        (outputs.marks, outputs.remarks) = (tree, [])
         let values: [String: any Encodable] = [
             "Tree": tree, "BlobList": BlobList(digests: [], software: true),
             "Snapshot": SnapshotRequest(path: "p"),
-            "Outputs": OutputsView(files: tree, log: tree, error: "e", lost: true, notices: []),
+            "Outputs": outputs,
             "TreeCopy": TreeCopyRequest(ack: "2"),
             "TreeCopyProgress": TreeCopyProgress(bytes: 1, copies: 1, error: "e"),
         ]

@@ -71,6 +71,7 @@ final class RoundTrip {
             case .untouched(let path, let kind, _): lines.append("\(kind) \(path)")
             case .dangling(let path, _): lines.append("dangling \(path)")
             case .withdrawn(let path, _): lines.append("withdrawn \(path)")
+            case .companions(let others, let path, _): lines.append("moved \(others) with \(path)")
             case .backdated: lines.append("backdated")
             }
         }

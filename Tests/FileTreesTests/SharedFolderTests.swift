@@ -181,6 +181,13 @@ import TreeFixtures
             try ranks.move(0, "c/tmp", to: "c/\(step)")
         }
         #expect(try ranks.round() == ["c/1/s0=1", "c/2/s0=2", "c/2/s1=2"])
+        #expect(try ranks.shared.incomplete == TreePath("c/1"))
+        for step in 3...4 {
+            ranks.wait()
+            for rank in 0..<2 { ranks.write(rank, "c/tmp\(step)/s\(rank)", "\(step)") }
+            try ranks.move(0, "c/tmp\(step)", to: "c/\(step)")
+        }
+        #expect(try ranks.round().count == 7 && ranks.shared.incomplete == nil)
     }
 
     @Test func `a shard of the next save does not go with the last rename`() throws {

@@ -18,6 +18,18 @@ import Testing
         #expect(!read.text.isEmpty && text.hasPrefix(read.text))
     }
 
+    @Test(arguments: [0, 100, 600])
+    func `marks and the cause of every remark fit beside the longest trees`(textSize: Int) throws {
+        var outputs = AttemptOutputs(files: try Self.tree(1), log: try Self.tree(2))
+        outputs.marks = try Self.tree(3)
+        outputs.inputNotice = String(repeating: "n", count: textSize)
+        outputs.remarks = OutputRemark.Cause.allCases.map { OutputRemark($0, detail: "'a/b'") }
+        let reason = try OutcomeReason(decoding: OutcomeReason("", outputs: outputs).encoded)
+        #expect(reason.outputs.marks == outputs.marks)
+        #expect(reason.outputs.remarks.map(\.cause) == OutputRemark.Cause.allCases)
+        #expect((reason.outputs.remarks == outputs.remarks) == (textSize < 600))
+    }
+
     @Test func `text from a task cannot pose as outputs`() throws {
         let real = OutcomeReason("not found", outputs: AttemptOutputs(files: try Self.tree(1)))
         let forged = String(decoding: real.bytes, as: UTF8.self)

@@ -20,7 +20,8 @@ struct LimitTests {
             let group = bench.paths(id).group
             let cgroups = bench.cgroups
             #expect(cgroups.memoryLimit(of: group) == 48 << 20)
-            #expect(cgroups.pidsLimit(of: group) == 17)
+            // One is for the program's parent.
+            #expect(cgroups.pidsLimit(of: group) == 17 + 1)
             #expect(cgroups.cpuLimit(of: group) == 250)
             if cgroups.countsSwap { #expect(cgroups.memoryAndSwapLimit(of: group) == 48 << 20) }
         }
@@ -47,7 +48,7 @@ struct LimitTests {
             #!/bin/sh
             case " $* " in
             *" create "*)
-                sed -i -e 's/"pids":{"limit":17}/"pids":{"limit":400}/' \
+                sed -i -e 's/"pids":{"limit":18}/"pids":{"limit":400}/' \
                     -e 's/"limit":50331648/"limit":100663296/;s/"swap":50331648/"swap":100663296/' \
                     config.json ;;
             esac

@@ -11,6 +11,7 @@ import Testing
         /// When it was cut short, and when it last wrote; in milliseconds.
         var cut: Int64
         var wrote: Int64?
+        var wasStopped = false
     }
 
     struct Row: Sendable, CustomTestStringConvertible {
@@ -50,6 +51,22 @@ import Testing
             ],
             isWhole: false),
         Row(
+            testDescription:
+                "one saves its shard on the stop signal, and the other dies much later",
+            ranks: [
+                .init(trust: .none, cut: 9_000, wrote: 0),
+                .init(trust: .success, cut: 2_000, wrote: 2_100, wasStopped: true),
+            ],
+            isWhole: false),
+        Row(
+            testDescription:
+                "one has finished by itself, and the other is killed between two saves",
+            ranks: [
+                .init(trust: .none, cut: 9_000, wrote: 5_000),
+                .init(trust: .success, cut: 2_000, wrote: 1_900),
+            ],
+            isWhole: true),
+        Row(
             testDescription: "one saves for all, and the other dies of the signal",
             ranks: [
                 .init(trust: .success, cut: 2_000, wrote: 2_100), .init(trust: .none, cut: 1_000),
@@ -79,9 +96,10 @@ import Testing
                 ends.add(lost: number)
                 continue
             }
-            let end = RankPart.End(
+            var end = RankPart.End(
                 rank.trust, cut: WallTime(milliseconds: rank.cut),
                 changed: WallTime(milliseconds: rank.wrote ?? 0), doubtfulFile: nil)
+            end.wasStopped = rank.wasStopped
             ends.add(end, of: number, hasWritten: rank.wrote != nil)
         }
         #expect((ends.doubt == nil) == row.isWhole)

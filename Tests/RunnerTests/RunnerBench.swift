@@ -111,7 +111,11 @@ final class RunnerBench: @unchecked Sendable {
     func paths(_ id: ContainerID) -> ContainerPaths { ContainerPaths(id, runner.configuration) }
 
     /// The processes of a container, without the first one of its namespace.
-    func processes(_ id: ContainerID) -> [pid_t] { runtime.processes.all(of: paths(id)) }
+    func processes(_ id: ContainerID) -> [pid_t] {
+        // The program's parent is none of the task's.
+        let parent = paths(id).parent
+        return runtime.processes.all(of: paths(id)).filter { $0 != parent }
+    }
 
     /// What tests skip that make groups for tasks and look at them.
     static let hasGroups = RootlessUser.current == nil
@@ -235,7 +239,7 @@ extension ContainerEvent {
 
     var isEnd: Bool {
         switch self {
-        case .created, .started, .noted, .used, .stopped, .killed: false
+        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop: false
         case .exited, .failed, .vanished, .declined: true
         }
     }

@@ -9,9 +9,13 @@ import Testing
         var mutation: NodeMutation
         var faults: [FaultKind] = []
         var nodes = 3
+        var tasks = 60
         /// A seed that notices it; the search goes on from there when traces have changed.
         var seed: UInt64 = 1
         var hasRanks = false
+        /// How many of the tasks have checkpoints.
+        var share = 0.2
+        var hasOversized = false
         var message: String
         var testDescription: String { mutation.rawValue }
     }
@@ -30,16 +34,25 @@ import Testing
         Broken(
             mutation: .mergesWithoutLostRanks, faults: [.crash], hasRanks: true,
             message: "at one time"),
+        Broken(
+            mutation: .skipsRoundConfirmation, faults: [.slowdisk], tasks: 20, seed: 14,
+            hasRanks: true,
+            share: 1,
+            message: "at one time"),
+        Broken(mutation: .movesUnsavedTasks, share: 1, hasOversized: true, message: "is not safe"),
     ])
     func `a broken rule about checkpoints is noticed within fifty seeds`(row: Broken) {
         var violation: Violation?
         for seed in row.seed..<row.seed + 50 where violation == nil {
-            var scenario = Scenario(seed: seed, nodeCount: row.nodes, taskCount: 60)
+            var scenario = Scenario(seed: seed, nodeCount: row.nodes, taskCount: row.tasks)
             (scenario.faultKinds, scenario.isSwarm) = (row.faults, false)
             (scenario.checkpointChance, scenario.drainChance) = (1, 1)
             (scenario.isBudgetTight, scenario.isRollingUpgrade) = (false, false)
             (scenario.safetyPhase, scenario.arrayShare) = (.seconds(15), 0)
             if row.hasRanks { (scenario.rankChance, scenario.longTaskShare) = (1, 0.5) }
+            (scenario.checkpointShare, scenario.hasOversizedCheckpoints) = (
+                row.share, row.hasOversized
+            )
             scenario.awaitsCleanup = false
             scenario.mutation = .node(row.mutation)
             violation = World.run(scenario).violation

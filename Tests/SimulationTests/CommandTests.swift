@@ -48,6 +48,7 @@ import Testing
     }
 
     /// In 1861 a session keeps a forfeited claim; in 1203 a stale node cancels a member that has run.
+    ///
     /// In 126 a restarted sole voter, whose clock is fast, reaches none of its peers.
     @Test(arguments: ["1861", "1203", "126"])
     func `a seed that has shown a fault is clean`(seed: String) async throws {

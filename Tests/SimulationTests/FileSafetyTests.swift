@@ -54,6 +54,17 @@ import Testing
         #expect(violation?.message.contains(row.message) == true)
     }
 
+    @Test func `programs that leave processes behind keep their results, and their marks`() {
+        func run(_ seed: UInt64, _ mutation: NodeMutation?) -> Violation? {
+            var scenario = Self.scenario(seed, nodes: 3, tasks: 60, faults: [.crash], seconds: 15)
+            (scenario.hasLeftovers, scenario.drainChance, scenario.longTaskShare) = (true, 1, 0.5)
+            scenario.mutation = mutation.map { .node($0) }
+            return World.run(scenario).violation
+        }
+        let seed = (1...50 as ClosedRange<UInt64>).first { run($0, .ignoresExitBeforeStop) != nil }
+        #expect(seed.map { run($0, nil) == nil } == true)
+    }
+
     struct Exercise: Sendable, CustomTestStringConvertible {
         var testDescription: String
         var faults: [FaultKind] = []

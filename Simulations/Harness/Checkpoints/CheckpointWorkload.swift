@@ -4,8 +4,7 @@ import Model
 ///
 /// It has its own generator, so that a run without checkpoints is the same as ever.
 struct CheckpointWorkload {
-    private static let taskShare = 0.2
-
+    private var taskShare = 0.0
     var random: SeededGenerator
     /// Whether the run has checkpoints.
     private(set) var isOn = false
@@ -19,11 +18,12 @@ struct CheckpointWorkload {
     /// Decides whether the run has checkpoints.
     mutating func draw(for scenario: Scenario) {
         isOn = scenario.features >= .release3 && random.happens(scenario.checkpointChance)
+        taskShare = scenario.checkpointShare
     }
 
     /// Most of these tasks outlast a few intervals, and some run in slices.
     mutating func equip(_ spec: inout TaskSpec) {
-        guard isOn, random.happens(Self.taskShare) else { return }
+        guard isOn, random.happens(taskShare) else { return }
         spec.checkpoint = CheckpointSpec(folder: "ckpt", interval: .seconds(1))
         spec.files = spec.files ?? TaskFiles(inputs: nil)
         guard ["sleep", "stubborn"].contains(spec.command[0]) else { return }

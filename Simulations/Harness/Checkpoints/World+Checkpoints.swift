@@ -44,12 +44,16 @@ extension World {
     func storeCheckpoint(_ request: CheckpointRequest, of id: ContainerID, on machine: Machine)
         -> CheckpointResult
     {
+        let isOversized =
+            scenario.hasOversizedCheckpoints && ranks.containers[id] == nil
+            && id.task.value.low % 3 == 0
         guard let folder = checkpointLedger.attempts[id]?.folder,
-            machine.runtime[id]?.hasLayer == true, !machine.disk.isFull
+            machine.runtime[id]?.hasLayer == true, !machine.disk.isFull, !isOversized
         else {
             if request.occasion != .periodic {
                 checkpointLedger.attempts[id]?.wasFinalRefused = true
             }
+            if isOversized { return .notStored(CheckpointFailure(.tooLarge)) }
             return .notStored(CheckpointFailure(machine.disk.isFull ? .noSpace : .failed))
         }
         guard request.step == .whole else { return storeStep(request, of: id, folder, on: machine) }

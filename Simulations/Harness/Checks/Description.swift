@@ -143,6 +143,7 @@ enum Description {
         case .failed(let failure): "failed \(failure.code): \(failure.message)"
         case .noted(let text): "noted: \(text)"
         case .used: "used"
+        case .exitedBeforeStop: "exited before its stop"
         case .killed(let cause): "killed: \(cause)"
         case .stopped(let time): "stopped at \(time)"
         case .vanished: "vanished"

@@ -56,11 +56,18 @@ package struct OutputChecker: Sendable {
     package mutating func interrupted(_ id: ContainerID) { attempts[id]?.wasInterrupted = true }
 
     /// The blob store has answered.
-    package mutating func stored(_ outputs: AttemptOutputs, of id: ContainerID, at time: Int64) {
+    ///
+    /// With `mayDropMarks` an older member may keep the node from recording the marks.
+    package mutating func stored(
+        _ outputs: AttemptOutputs, of id: ContainerID, at time: Int64, mayDropMarks: Bool = false
+    ) {
         var attempt = attempts[id] ?? Attempt()
         attempt.wasLate = isLate(attempt, at: time)
         attempt.asked = nil
         attempt.answers.insert(outputs)
+        var unmarked = outputs
+        unmarked.marks = nil
+        if mayDropMarks { attempt.answers.insert(unmarked) }
         attempts[id] = attempt
     }
 

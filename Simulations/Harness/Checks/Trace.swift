@@ -140,6 +140,7 @@ package struct Trace {
         case .declined: 29
         case .noted: 26
         case .killed: 20
+        case .exitedBeforeStop: 30
         case .used(let usage): usage.cpuMicroseconds << 8 | 27
         case .stopped(let time): UInt64(bitPattern: time.milliseconds) << 8 | 28
         }

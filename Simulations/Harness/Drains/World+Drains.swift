@@ -37,7 +37,10 @@ extension World {
         for machine in machines where drain(on: machine) != nil && machine.node != nil {
             if machine.frozenUntil <= now { sendInventory(of: machine) }
             guard !isSafetyPhase else { continue }
-            let command: DrainCommand = drain(on: machine)?.isComplete == true ? .resume : .start()
+            // A full disk may have refused the record of that.
+            let own = machine.node?.nodes(at: .zero).first { $0.id == machine.key.id }
+            let isDrained = (own?.drain ?? drain(on: machine))?.isComplete == true
+            let command: DrainCommand = isDrained ? .resume : .start()
             ask(machine, .drain(machine.key.id, command), for: .drain(isLocal: true))
         }
         let target = machines[drains.random.index(below: machines.count)]

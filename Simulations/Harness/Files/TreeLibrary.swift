@@ -9,6 +9,8 @@ enum TreeSource: Hashable {
     case software(family: Int, version: Int)
     /// The files that one attempt has left.
     case outputs(ContainerID)
+    /// The marks that go with them.
+    case marks(ContainerID)
     /// One attempt's log.
     case log(ContainerID)
     /// The files of a running attempt.
@@ -68,6 +70,7 @@ struct TreeLibrary {
         case .inputs(let number): [1, UInt64(number)]
         case .software(let family, let version): [5, UInt64(family), UInt64(version)]
         case .outputs(let id): [2] + words(of: id)
+        case .marks(let id): [10] + words(of: id)
         case .log(let id): [3] + words(of: id)
         case .snapshot(let id, let snapshot): [4, snapshot.value] + words(of: id)
         case .checkpoint(let id, let save, let isWhole):

@@ -99,7 +99,9 @@ extension World {
             reportUsage(of: machine)
         case .storeOutputs(let id, let files):
             let outputs = storeOutputs(of: id, hasFiles: files != nil, on: machine)
-            if !isStudy { outputChecker.stored(outputs, of: id, at: now) }
+            if !isStudy {
+                outputChecker.stored(outputs, of: id, at: now, mayDropMarks: isRollingUpgrade)
+            }
             tell(machine, .blobs(.outputsStored(id, outputs)))
         case .snapshot(let snapshot, let id, _, _):
             let result = takeSnapshot(snapshot, of: id, on: machine)
@@ -142,6 +144,9 @@ extension World {
             case 0: outputs.failure = "a file is too large"
             case 1, 2: break
             default: outputs.files = tree
+            }
+            if scenario.hasLeftovers, outputs.failure == nil, tree.digest.bytes[1] % 2 == 0 {
+                outputs.marks = files.library.tree(of: .marks(id), sizeBytes: 100)
             }
         }
         for tree in outputs.trees { store(tree, on: machine) }

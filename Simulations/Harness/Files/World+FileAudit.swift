@@ -79,7 +79,7 @@ extension World {
 
     private func isOfKeptTask(_ tree: BlobDigest, on machine: Machine) -> Bool {
         switch files.library.source(of: tree) {
-        case .outputs(let id), .log(let id), .checkpoint(let id, _, _):
+        case .outputs(let id), .marks(let id), .log(let id), .checkpoint(let id, _, _):
             job(owning: id.task).flatMap { machine.node?.task($0.id) } != nil
         case .inputs, .software, .snapshot, .part, nil: false
         }

@@ -208,7 +208,8 @@ extension World {
             let known = jobs(naming: tree).compactMap { machine.node?.task($0.id) }
             guard !known.isEmpty else { return nil }
             return known.contains { !$0.state.isTerminal } ? .openInputs : .endedInputs
-        case .outputs(let id), .log(let id): return need(of: tree, leftBy: id.task, on: machine)
+        case .outputs(let id), .marks(let id), .log(let id):
+            return need(of: tree, leftBy: id.task, on: machine)
         case .checkpoint(let id, _, _): return need(ofCheckpoint: tree, of: id.task, on: machine)
         case .snapshot, .part, nil: return nil
         }
@@ -245,7 +246,7 @@ extension World {
     private func jobs(naming tree: BlobDigest) -> [Job] {
         switch files.library.source(of: tree) {
         case .inputs, .software: clients.jobs.filter { $0.uploads.contains { $0.digest == tree } }
-        case .outputs(let id), .log(let id), .checkpoint(let id, _, _):
+        case .outputs(let id), .marks(let id), .log(let id), .checkpoint(let id, _, _):
             [job(owning: id.task)].compactMap { $0 }
         case .snapshot, .part, nil: []
         }

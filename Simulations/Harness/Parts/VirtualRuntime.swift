@@ -53,6 +53,8 @@ package struct VirtualRuntime: Sendable {
         package let devices: [Device]
         /// Why its node was about to end it, if it was; a crash of the daemon does not change that.
         package fileprivate(set) var endCause: EndCause?
+        /// Whether its program had exited when the stop came, and only other processes were left.
+        package fileprivate(set) var hasExitedBeforeStop = false
         /// Whether what its program wrote is still there.
         package fileprivate(set) var hasLayer = true
         fileprivate var commands: [ContainerCommand] = []
@@ -147,6 +149,8 @@ package struct VirtualRuntime: Sendable {
         case (.signal(let signal), .running)
         where signal != 0 && (signal == 9 || !container.behaviour.ignoresSignals):
             return [step(id, .exited(ExitStatus(code: 128 + signal)), draw(latency.kill))]
+        case (.stop, .running) where container.hasExitedBeforeStop:
+            return [step(id, .exited(container.behaviour.exit), draw(latency.kill))]
         case (.stop(let signal), .running) where !container.behaviour.ignoresSignals:
             let code = container.behaviour.handlesStop ? 0 : 128 + (signal ?? 15)
             return [step(id, .exited(ExitStatus(code: code)), draw(latency.kill))]
@@ -160,7 +164,7 @@ package struct VirtualRuntime: Sendable {
             containers[id]?.isBusy = true
             let killed = ContainerFailure(code: 137, message: "killed before it was started")
             return [step(id, .failed(killed), draw(latency.kill))]
-        case (.noteEnd(let cause), _):
+        case (.noteEnd(let cause), _) where !container.hasExitedBeforeStop || cause == .forfeited:
             containers[id]?.endCause = cause
         case (.removeLayer, .ended):
             containers[id]?.hasLayer = false
@@ -216,6 +220,14 @@ package struct VirtualRuntime: Sendable {
 
     /// A running program fails at once, because it has lost a peer.
     package func failing(of id: ContainerID) -> Step? { ending(id, .exited(ExitStatus(code: 1))) }
+
+    /// It turns out that a running container's program has exited, and other processes keep it open.
+    package mutating func noteEarlierExit(of id: ContainerID) {
+        guard let container = containers[id], container.phase == .running, !container.isBusy,
+            container.endCause == nil
+        else { return }
+        containers[id]?.hasExitedBeforeStop = true
+    }
 
     /// The kernel kills a running container at once.
     package func killing(of id: ContainerID) -> Step? {

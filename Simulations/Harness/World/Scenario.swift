@@ -75,6 +75,10 @@ package struct Scenario: Sendable {
     package var softwareChance = 0.0
     /// How likely it is that some tasks have checkpoints, 0…1.
     package var checkpointChance = 0.0
+    /// How many of the tasks have them then, 0…1.
+    package var checkpointShare = 0.2
+    /// Whether the folders of some of those tasks are too large to be stored.
+    package var hasOversizedCheckpoints = false
     /// How likely it is that an operator drains and resumes nodes during the faults, 0…1.
     package var drainChance = 0.0
     /// How likely it is that an admin limits submitters during the faults, 0…1.
@@ -85,6 +89,8 @@ package struct Scenario: Sendable {
     package var rankChance = 0.0
     /// How likely it is that tasks wait for starts or single members, or exclude nodes, 0…1.
     package var memberChance = 0.0
+    /// Whether some programs leave processes behind, and some outputs have marks.
+    package var hasLeftovers = false
     /// A rule that is broken on purpose.
     package var mutation: Mutation?
     /// Which signatures packets carry.

@@ -23,6 +23,10 @@ extension World {
         }
         if outcome.event == .created { rankCreated(step.id) }
         schedule(outcome.next, on: machine)
+        if case .exited? = outcome.event, machine.runtime[step.id]?.hasExitedBeforeStop == true {
+            earlyExits.insert(step.id)
+            tell(machine, .container(step.id, .exitedBeforeStop))
+        }
         if let event = outcome.event { tell(machine, .container(step.id, event)) }
     }
 
@@ -31,6 +35,12 @@ extension World {
         var refusal: ContainerEvent?
         if case .start = command { checkStart(of: id, on: machine) }
         if case .noteEnd(.drained) = command { checkMove(of: id, on: machine) }
+        if case .noteEnd(let cause) = command, cause != .forfeited, scenario.hasLeftovers,
+            ranks.containers[id] == nil, id.token.index % 2 == 0,
+            machine.runtime[id]?.behaviour.failedMembers(after: ExitStatus(code: 1)) == nil
+        {
+            machine.runtime.noteEarlierExit(of: id)
+        }
         if case .removeLog = command {
             machine.logs = machine.logs.filter { $0.task != id.task || $0.token > id.token }
         }
@@ -54,6 +64,18 @@ extension World {
             checker.created(id, on: machine.name, at: now)
         }
         schedule(steps, on: machine)
+    }
+
+    /// An attempt whose program had exited is not moved by the drain or preemption that came after that.
+    func checkEarlyExits(in status: TaskStatus, on machine: Machine) {
+        for row in status.attempts
+        where earlyExits.contains(ContainerID(task: status.id, token: row.token))
+            && (row.preemptedFor != nil || row.reason.contains("drained"))
+        {
+            checker.fail(
+                "\(machine.name) shows \(status.id) as stopped, although its program had exited",
+                at: now)
+        }
     }
 
     /// Reads the log that the runner keeps; its lines appear when the program has ended.

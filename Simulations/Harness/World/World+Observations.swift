@@ -80,6 +80,7 @@ extension World {
             return
         }
         checkCheckpoints(of: status, on: machine)
+        checkEarlyExits(in: status, on: machine)
         // The members that failed are among a chunk's outputs.
         if job.leavesTrees || isChunk { checkFiles(of: status, job, by: machine) }
         guard hasEnded else { return }

@@ -77,6 +77,8 @@ package final class World {
     var arrays: ArrayWorkload
     var timed: TimeWorkload
     var drains: DrainWorkload
+    /// The containers whose programs had exited when their stop came.
+    var earlyExits: Set<ContainerID> = []
     var limits: LimitWorkload
     var software: SoftwareWorkload
     var checkpoints: CheckpointWorkload

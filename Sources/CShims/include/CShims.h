@@ -15,7 +15,7 @@ int magpie_pidfd_open(pid_t pid);
 int magpie_trace(pid_t pid, int stops_before_exit);
 
 /// Passes a traced process its signals until it exits; its parent is told when the calling thread ends.
-/// Returns the exit code, or 128 plus the signal; -1 if it has stopped before its exit, or is traced no more.
+/// Returns the exit code, or 128 plus the signal, also if it has stopped before its exit; -1 if it is traced no more.
 int magpie_await_traced_exit(pid_t pid);
 
 /// Makes a pipe whose ends are closed in children; 0, or -1 and errno.

@@ -19,8 +19,9 @@ struct ArrayCopy: Sendable {
     private var request: FileSelection.Request { path.isEmpty ? .all(patterns: []) : .path(path) }
 
     /// Merges the files into a folder.
-    func copy(into destination: String, force: Bool) async throws {
+    func copy(into destination: String, force: Bool, _ comparison: LocalComparison?) async throws {
         let download = ArrayDownload(request, of: array.id, into: destination, api, force: force)
+        (download.comparison, download.patterns) = (comparison, array.spec?.files?.download)
         download.interruption.begin()
         let bar = LiveLine()
         let done = ChunkCounter()
@@ -39,7 +40,9 @@ struct ArrayCopy: Sendable {
             }
         }
         guard download.failureCount == 0, retry?.isIncomplete != true else { throw ExitCode(1) }
-        guard download.chunkCount > 0 else { throw TaskTree.absence(of: path, in: array) }
+        guard download.chunkCount > 0 || download.hasDeletions else {
+            throw TaskTree.absence(of: path, in: array)
+        }
         guard !array.isTerminal else { return }
         Output.error("client: the array has not ended; copied the files of the chunks that have")
     }

@@ -24,6 +24,9 @@ final class ArrayDownload: @unchecked Sendable {
     var omissions: [Int: PathOmission] = [:]
     /// Whether the files are final, and no snapshots.
     var hasEnded = true
+    /// The patterns by which the nodes have chosen the files, if `request` lacks them.
+    var patterns: [String]?
+    var comparison: LocalComparison?
 
     private var api: BlobAPI
     private let request: FileSelection.Request
@@ -35,6 +38,8 @@ final class ArrayDownload: @unchecked Sendable {
     private let unchangedSince: Int64?
     private var conflictCount = 0
     private var retried = PathTally()
+    /// The chunks of an array mostly have the same ones.
+    private var latestMarks: (tree: TreeView?, marks: OutputMarks) = (nil, OutputMarks())
     /// Held while files are written.
     private let writing = Mutex(())
 
@@ -62,12 +67,15 @@ final class ArrayDownload: @unchecked Sendable {
         local = LocalMerge(of: array, records: UploadCacheFolder())
         isRenaming =
             LocalPath(destination).type != S_IFDIR && destination.utf8.last != UInt8(ascii: "/")
-        if case .all(let patterns) = request { unmatched = patterns }
+        if case .all(let patterns) = request { (unmatched, self.patterns) = (patterns, patterns) }
         // The ID's time may be ahead of this clock, and no chunk may replace another's file.
         let start = Self.nextFileTime()
         unchangedSince =
             force ? start : TreeDownload.nanoseconds(of: array).map { min($0, start) }
     }
+
+    /// Whether the comparison has learned of deleted files.
+    var hasDeletions: Bool { comparison?.comparison.hasDeletions == true }
 
     /// Writes the files of some chunks; one whose files cannot be had is reported and skipped.
     ///
@@ -75,14 +83,20 @@ final class ArrayDownload: @unchecked Sendable {
     func merge(_ chunks: [ChunkView]) async throws {
         let stored = chunks.filter { chunk in
             if let error = chunk.outputs?.error { fail(chunk, "they were not stored: \(error)") }
-            guard chunk.outputs?.lost == true else { return chunk.outputs?.files != nil }
+            guard chunk.outputs?.lost == true else {
+                return chunk.outputs?.files != nil
+                    || chunk.outputs?.marks != nil && comparison != nil
+            }
             fail(chunk, "no reachable node has them")
             return false
         }
         for start in stride(from: 0, to: stored.count, by: Self.batchCount) {
             let batch = Array(stored[start...].prefix(Self.batchCount))
-            let fetches = batch.compactMap(\.outputs?.files).map { files in
-                Task { [api] in try await BlobDownloader.preload(files.tree(), api) }
+            let fetches = batch.map(\.outputs?.files).map { files in
+                Task { [api] () -> [BlobDigest: [UInt8]] in
+                    guard let files else { return [:] }
+                    return try await BlobDownloader.preload(files.tree(), api)
+                }
             }
             for (chunk, fetch) in zip(batch, fetches) { try await merge(chunk, fetch.result) }
         }
@@ -117,9 +131,14 @@ final class ArrayDownload: @unchecked Sendable {
         async throws
     {
         do {
-            guard let tree = try chunk.outputs?.files?.tree().digest else { return }
             let blobs = try fetched.get()
             try await onThread { [self] in
+                if latestMarks.tree != chunk.outputs?.marks {
+                    let marks = try LocalComparison.marks(of: chunk.outputs, api)
+                    latestMarks = (chunk.outputs?.marks, marks)
+                    comparison?.comparison.add(marks)
+                }
+                guard let tree = try chunk.outputs?.files?.tree().digest else { return }
                 let source = BlobDownloader(api, tree: tree, preloaded: blobs) {
                     self.interruption.signal != nil
                 }
@@ -148,6 +167,7 @@ final class ArrayDownload: @unchecked Sendable {
         guard selection.entryCount > 0 else { return }
         var options = local.options(for: selection, into: destination, hasEnded: hasEnded)
         options.author += " \(chunk.indices)"
+        options.heed(latestMarks.marks, patterns: patterns, comparison)
         options.isExcluded = try excluding(retriedFilesOf: manifest, and: options.isExcluded)
         // The first chunk creates the copy, which later ones must not take for a folder to copy into.
         if isRenaming, chunkCount > 0 { options.takesContent = true }

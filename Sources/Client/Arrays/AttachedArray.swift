@@ -39,6 +39,7 @@ final class AttachedArray {
             ? ArrayDownload(
                 .all(patterns: files.patterns), of: array.id, into: files.folder, files.api,
                 cache: files.cache) : nil
+        download?.comparison = files.comparison
     }
 
     /// Follows the array to its end.
@@ -70,7 +71,7 @@ final class AttachedArray {
             throw await failure(after: error)
         }
         interrupts.stop()
-        reportFiles(of: ended)
+        try await reporting(code: 125) { try await reportFiles(of: ended) }
         let code = Attachment.Ending(hasGap: output.printer.hasGap).code(of: ended)
         await NetworkHint.show(for: ended, connection)
         if code == 0, LiveLine.isAvailable, let progress = ended.array {
@@ -119,8 +120,9 @@ final class AttachedArray {
         for files in chunks.compactMap(\.outputs?.files) { keptSizeBytes += files.sizeBytes }
     }
 
-    private func reportFiles(of ended: TaskView) {
-        defer { resumed.report() }
+    private func reportFiles(of ended: TaskView) async throws {
+        resumed.report()
+        await notices.showRemarks(of: array.id, connection, hasFiles: download?.chunkCount != 0)
         let command = FileReturn.command(for: array.id)
         guard let download else {
             guard keptSizeBytes > 0 else { return }
@@ -133,6 +135,7 @@ final class AttachedArray {
             Output.error("client: some files did not come back; to try again, run: \(command)")
         } else if ended.started != nil {
             files.report(unmatched: download.unmatched)
+            try files.comparison?.finish()
         }
     }
 

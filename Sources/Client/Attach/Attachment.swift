@@ -192,6 +192,11 @@ struct Attachment {
         if let notice = frame.notice { Output.error("client: \(notice)") }
         try deliver(progress.lines.take(frame))
         if frame.end != nil { try deliver(progress.lines.finish()) }
+        if frame.isNewAttempt == true, isInteractive {
+            Output.error(
+                "client: the task runs again, and the output of its new attempt follows; to learn "
+                    + "why, run: client status \(task)")
+        }
         progress.heed(frame)
     }
 

@@ -56,6 +56,9 @@ struct RetryCommand: AsyncParsableCommand {
             } catch let failure as ClientFailure where failure.refusal?.isUnknownPath == true {
                 throw ClientFailure(connection.upgradeAdvice(for: "retry tasks"))
             }
+            if task.spec?.files?.inputs != nil {
+                UploadCacheFolder()?.copyRecord(of: task.id, for: reply.task.id)
+            }
             if let notice = reply.notice { Output.error("client: \(notice)") }
             Output.line(reply.task.id)
         }

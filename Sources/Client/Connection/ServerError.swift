@@ -2,7 +2,7 @@ import ControlAPI
 
 /// The node refused.
 ///
-/// Versions 0.1.0 and 0.2.0 send no subcode. Only this type reads their messages instead.
+/// Versions 0.1.0 and 0.2.0 send no subcode, and none names a field. Only this type reads messages instead.
 struct ServerError: Error {
     var status: Int
     var code: String
@@ -21,6 +21,12 @@ struct ServerError: Error {
     var lacksArrays: Bool {
         wasWorded("field spec.array;") || wasWorded("field spec.dependencies;")
     }
+
+    /// Whether the node refuses the field of `--delete`, which is new in 0.4.0.
+    var lacksDelete: Bool { message.contains("field spec.delete;") }
+
+    /// The same for the paths of the folder that is sent.
+    var lacksLocalPaths: Bool { message.contains("field spec.local_paths;") }
 
     private func wasWorded(_ words: String) -> Bool { subcode == nil && message.contains(words) }
 }

@@ -45,6 +45,13 @@ struct Desk: Sendable {
     ///
     /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
     func finish(_ ended: TaskView) async -> Int32? {
+        // A short last attempt may have come and gone between two looks.
+        if ended.attempts.count > 1,
+            let whole = try? await api.connection.ask(
+                .GET, APIPaths.task(ended.id), as: TaskView.self)
+        {
+            await StoppedAttempts(api: api, task: whole).unfinished().forEach(files.tell)
+        }
         let hasOutputs = ended.outputs?.files != nil
         guard let failure = await update(to: ended, onlyWithdraws: hasOutputs) else { return nil }
         let what =

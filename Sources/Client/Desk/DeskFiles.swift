@@ -20,6 +20,7 @@ final class DeskFiles: @unchecked Sendable {
     /// The token of the latest attempt whose start is known.
     private var attempt: String?
     private var isFailing = false
+    private var toldAttempts: Set<Int?> = []
     /// At most one for each file that lies beside a local one.
     private var conflicts: Set<MergeConflict> = []
 
@@ -81,7 +82,13 @@ final class DeskFiles: @unchecked Sendable {
         guard let attempt = download.task.attempts.last(where: { $0.token == checkpoint.token }),
             let names = try CheckpointMarks.unfinished(in: manifest, from: source).text
         else { return }
-        Output.error("client: \(DeskText.unfinished(names, attempt: attempt.attempt, of: task))")
+        let text = DeskText.unfinished(names, attempt: attempt.attempt)
+        tell(StoppedAttempts.Finding(text: text, attempt: attempt.attempt))
+    }
+
+    /// Says what an attempt has left unfinished, unless that was said.
+    func tell(_ finding: StoppedAttempts.Finding) {
+        if toldAttempts.insert(finding.attempt).inserted { Output.error(finding.line(of: task)) }
     }
 
     /// Leaves out of a merge what has come back already; returns the size of the rest.

@@ -11,10 +11,8 @@ enum DeskText {
     }
 
     /// Names the files whose last changes an attempt has not passed on.
-    static func unfinished(_ names: String, attempt: Int, of task: String) -> String {
-        let arguments = StoppedAttempts.copyArguments(ofAttempt: attempt, of: task)
-        return "attempt \(attempt) was stopped while it was writing \(names), so those changes are "
-            + "left out; to get them, run: client cp \(arguments.joined(separator: " "))"
+    static func unfinished(_ names: String, attempt: Int) -> String {
+        "attempt \(attempt) was stopped while it was writing \(names), so those changes are left out"
     }
 
     static func warning(_ warning: CheckpointWarningView) -> String {

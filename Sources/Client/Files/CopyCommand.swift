@@ -112,8 +112,13 @@ struct CopyCommand: AsyncParsableCommand {
             }
             // Also where only an earlier attempt has the path.
             defer { for notice in notices { Output.error(notice) } }
-            guard let found = try await copyMerged(path, of: task, api) else { return }
-            let download = TreeDownload(api: api, tree: found.digest, task: task, force: force)
+            let isWhole = path.isEmpty && from == nil && attempt == nil && rank.number == nil
+            let comparison = isWhole ? LocalComparison(copying: task, to: destination) : nil
+            guard let found = try await copyMerged(path, of: task, api, comparison) else {
+                return try comparison?.finish() ?? ()
+            }
+            let download = TreeDownload(
+                api: api, tree: found.digest, task: task, force: force, comparison: comparison)
             if destination != "-" { download.interruption.begin() }
             try await download.read { [destination] manifest, source in
                 let selection = try FileSelection(
@@ -128,14 +133,15 @@ struct CopyCommand: AsyncParsableCommand {
                     return try CopyCommand.show(selection, of: manifest, from: source)
                 }
                 try download.merge(selection, from: source, into: destination)
+                try comparison?.finish()
             }
         }
     }
 
     /// Copies the files of several ranks or chunks; where one tree has them, returns that instead.
-    private func copyMerged(_ path: String, of task: TaskView, _ api: BlobAPI) async throws
-        -> TaskTree?
-    {
+    private func copyMerged(
+        _ path: String, of task: TaskView, _ api: BlobAPI, _ comparison: LocalComparison?
+    ) async throws -> TaskTree? {
         if let from { return try TaskTree(task.checkpoint(named: from, api.connection), of: task) }
         let ranks: RankCopy?
         if let attempt {
@@ -150,7 +156,11 @@ struct CopyCommand: AsyncParsableCommand {
         }
         if let ranks {
             guard destination != "-" else { return try await ranks.onlyTree() }
-            try await ranks.copy(into: destination, force: force)
+            try await ranks.copy(into: destination, force: force, comparison)
+        } else if let comparison, task.outputs?.marks != nil, task.outputs?.files == nil,
+            task.checkpoint == nil
+        {
+            try await comparison.add(marksOf: task.outputs, api)
         } else if task.array == nil {
             return try await TaskTree.find(of: task, path: path, api.connection)
         } else {
@@ -158,7 +168,7 @@ struct CopyCommand: AsyncParsableCommand {
             guard destination != "-" else {
                 return TaskTree(digest: try await array.onlyTree(), task: task)
             }
-            try await array.copy(into: destination, force: force)
+            try await array.copy(into: destination, force: force, comparison)
         }
         return nil
     }

@@ -18,6 +18,8 @@ struct FileReturn: Sendable {
     var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
     /// The downloads that were made while the task ran, if it is a desk.
     var desk: DeskFiles?
+    /// Compares `folder` with the task's, if the files are copied.
+    var comparison: LocalComparison?
 
     /// The command that copies all files of a task to the current folder.
     static func command(for task: String) -> String { "client cp \(task): ." }
@@ -42,14 +44,13 @@ struct FileReturn: Sendable {
         let hasFiles = isWanted || task.allOutputs.contains { $0.files != nil || $0.error != nil }
         let code: Int32? = hasFiles && ranks.reportLosses() ? 125 : nil
         let own = task.outputs?.files ?? checkpoint?.files
-        guard let files = task.ranks == nil ? own : ranks.total else {
-            if task.started != nil, task.state != "lost", code == nil {
-                report(unmatched: patterns)
-            }
-            return code
-        }
+        let files = task.ranks == nil ? own : ranks.total
         let command = FileReturn.command(for: task.id)
+        if files == nil, task.started != nil, task.state != "lost", code == nil {
+            report(unmatched: patterns)
+        }
         guard isWanted else {
+            guard let files else { return code }
             Output.error(
                 "client: the task wrote files (\(UsageText.bytes(files.sizeBytes))); to get "
                     + "them, run: \(command)")
@@ -58,8 +59,15 @@ struct FileReturn: Sendable {
         do {
             let marks = task.outputs?.files == nil ? checkpoint?.marks : nil
             try await reporting(code: 125) {
-                guard task.ranks == nil else { return try await download(ranks, of: task) }
-                try await download(files.tree(), omitting: marks ?? PathOmission(), of: task)
+                if task.ranks != nil {
+                    try await download(ranks, of: task)
+                } else if let files {
+                    try await download(files.tree(), omitting: marks ?? PathOmission(), of: task)
+                }
+                if task.ranks == nil, task.outputs?.files == nil {
+                    try await comparison?.add(marksOf: task.outputs, api)
+                }
+                if code == nil { try comparison?.finish() }
             }
             return code
         } catch {
@@ -82,7 +90,8 @@ struct FileReturn: Sendable {
         async throws
     {
         let download = TreeDownload(
-            api: api, tree: tree.digest, task: task, cache: cache, records: records, desk: desk)
+            api: api, tree: tree.digest, task: task, cache: cache, records: records, desk: desk,
+            patterns: patterns, comparison: comparison)
         if catchesSignals { download.interruption.begin() }
         try await download.read { manifest, source in
             let selection = try FileSelection(
@@ -90,6 +99,8 @@ struct FileReturn: Sendable {
             if selection.omitsGit { Output.error(LocalMerge.gitMessage(for: task.id)) }
             if selection.entryCount > 0 {
                 try download.merge(selection, from: source, into: folder)
+            } else {
+                comparison?.comparison.add(try LocalComparison.marks(of: task.outputs, api))
             }
             guard !patterns.isEmpty else { return }
             report(unmatched: try DownloadGlobs(patterns).unmatched(in: manifest, from: source))
@@ -99,6 +110,7 @@ struct FileReturn: Sendable {
     private func download(_ ranks: RankFiles, of task: TaskView) async throws {
         let download = ArrayDownload(
             .all(patterns: patterns), of: task.id, into: folder, api, cache: cache)
+        download.comparison = comparison
         var ranks = ranks
         try await ranks.takeMergedFolders(of: task, api)
         if catchesSignals { download.interruption.begin() }
@@ -106,7 +118,7 @@ struct FileReturn: Sendable {
         guard download.failureCount == 0 else {
             throw ClientFailure("those of some ranks are missing", code: 125)
         }
-        if ranks.causes.isEmpty { report(unmatched: download.unmatched) }
+        if ranks.causes.isEmpty, ranks.total != nil { report(unmatched: download.unmatched) }
     }
 
     /// Says that these patterns matched nothing.

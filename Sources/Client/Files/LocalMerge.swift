@@ -30,6 +30,7 @@ final class LocalMerge {
     private var replaced = Examples()
     private var replacedFolder = ""
     private var withdrawn = Examples()
+    private var companions = Examples()
     private var dangling = Examples()
     private var untouched: [TreePath: String] = [:]
     private var isBackdated = false
@@ -83,6 +84,11 @@ final class LocalMerge {
             lines.append(
                 "client: replaced \(replaced.text); the old \(versions) in \(replacedFolder)")
         }
+        if companions.count > 0 {
+            lines.append(
+                "client: moved \(companions.text) to \(replacedFolder), since they do not fit the "
+                    + "task's version")
+        }
         if withdrawn.count > 0 {
             lines.append(
                 "client: moved \(withdrawn.text), which the task has removed, to \(replacedFolder)")
@@ -99,7 +105,7 @@ final class LocalMerge {
                     + "are dated before it, and make will rebuild what depends on it")
         }
         (replaced, dangling, untouched) = (Examples(), Examples(), [:])
-        (withdrawn, isBackdated, omitsGit) = (Examples(), false, false)
+        (withdrawn, companions, isBackdated, omitsGit) = (Examples(), Examples(), false, false)
         return lines
     }
 
@@ -126,6 +132,10 @@ final class LocalMerge {
         case .replaced(let path, let folder):
             replaced.add(Self.shown(path))
             replacedFolder = Self.shown(folder)
+        case .companions(let others, let path, let folder):
+            let names = others.map(Self.shown).joined(separator: " and ")
+            companions.add("\(names) with the old \(Self.shown(path))")
+            replacedFolder = Self.shown(folder)
         case .withdrawn(let path, let folder):
             withdrawn.add(Self.shown(path))
             replacedFolder = Self.shown(folder)
@@ -150,5 +160,15 @@ final class LocalMerge {
         case .repository: "a Git repository"
         case .cache: nil
         }
+    }
+}
+
+extension MergeOptions {
+    /// Has the merge know what the task did to its inputs, and tell the comparison.
+    mutating func heed(_ marks: OutputMarks, patterns: [String]?, _ local: LocalComparison?) {
+        self.marks = marks
+        downloads = patterns.flatMap { $0.isEmpty ? nil : try? DownloadGlobs($0) }
+        guard let local else { return }
+        (comparison, replaced) = (local.comparison, local.comparison.replaced)
     }
 }

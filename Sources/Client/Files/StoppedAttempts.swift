@@ -12,6 +12,15 @@ struct StoppedAttempts: Sendable {
         var text: String
         /// The attempt from which `cp` gets it; `nil` if it is gone.
         var attempt: Int?
+
+        /// The finding as a line for standard error.
+        func line(of task: String, on member: String? = nil) -> String {
+            let command = attempt.map {
+                StoppedAttempts.copyArguments(ofAttempt: $0, of: task).joined(separator: " ")
+            }
+            return "client: \(member.map { "\($0): " } ?? "")\(text)"
+                + (command.map { "; run: client cp \($0)" } ?? "")
+        }
     }
 
     let api: BlobAPI
@@ -34,13 +43,7 @@ struct StoppedAttempts: Sendable {
 
     /// The findings as lines for standard error.
     func notices(on member: String? = nil) async -> [String] {
-        await findings().map { finding in
-            let command = finding.attempt.map {
-                Self.copyArguments(ofAttempt: $0, of: task.id).joined(separator: " ")
-            }
-            return "client: \(member.map { "\($0): " } ?? "")\(finding.text)"
-                + (command.map { "; run: client cp \($0)" } ?? "")
-        }
+        await findings().map { $0.line(of: task.id, on: member) }
     }
 
     /// Oldest first; empty if nothing is missing.
@@ -49,6 +52,7 @@ struct StoppedAttempts: Sendable {
         let deadline = ContinuousClock.now + waitMax
         let current = task.allOutputs.compactMap(\.files)
         var findings = checkpoint.coversWork ? [] : losses
+        findings += await unfinished()
         for attempt in task.attempts {
             let trees = (attempt.outputs ?? []).compactMap(\.files).filter { !current.contains($0) }
             guard !trees.isEmpty else { continue }
@@ -75,13 +79,35 @@ struct StoppedAttempts: Sendable {
         return findings
     }
 
+    /// The files of a desk whose last changes the checkpoints that are still kept have left out.
+    func unfinished() async -> [Finding] {
+        guard task.spec?.desk == true, path.isRoot else { return [] }
+        var findings: [Finding] = []
+        for case let checkpoint? in [task.previousCheckpoint, task.checkpoint] {
+            // The outputs have the files of the last attempt as it left them.
+            guard
+                let attempt = task.attempts.dropLast().last(where: { $0.token == checkpoint.token }
+                ),
+                let tree = try? checkpoint.files.tree().digest,
+                let names = try? await onThread({
+                    let source = BlobDownloader(api, tree: tree)
+                    let manifest = try TreeManifest(root: tree, from: source)
+                    return try CheckpointMarks.unfinished(in: manifest, from: source).text
+                })
+            else { continue }
+            let text = DeskText.unfinished(names, attempt: attempt.attempt)
+            findings.append(Finding(text: text, attempt: attempt.attempt))
+        }
+        return findings
+    }
+
     /// The attempts whose progress was kept, and whose files were not.
     private var losses: [Finding] {
         guard path.isRoot else { return [] }
         var findings: [Finding] = []
-        // A member's row is collected soon, and its result has only the last attempt.
+        // An older node collects a member's row soon, and its result has only the last attempt.
         if let first = task.attempts.first, first.attempt > 1, first.outputs != nil,
-            first.began?.checkpoint != nil
+            first.began.map({ $0.checkpoint != nil }) ?? (task.member != nil)
         {
             let text = "what the attempts before \(first.attempt) wrote outside the checkpoint"
             findings.append(Finding(text: "\(text) is no longer kept"))

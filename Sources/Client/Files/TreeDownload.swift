@@ -14,6 +14,9 @@ struct TreeDownload: Sendable {
     var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
     /// The earlier downloads that this one continues, if the task is a desk.
     var desk: DeskFiles?
+    /// The task's patterns, if its view lacks them.
+    var patterns: [String]?
+    var comparison: LocalComparison?
     let interruption = Interruption()
 
     /// How many kept files get a message of their own.
@@ -42,6 +45,10 @@ struct TreeDownload: Sendable {
     {
         let local = desk?.local ?? LocalMerge(of: task.id, records: records())
         var options = local.options(for: selection, into: destination, hasEnded: task.isTerminal)
+        let isOutputs = try task.outputs?.files?.tree().digest == tree
+        let marks = try LocalComparison.marks(of: isOutputs ? task.outputs : nil, api)
+        comparison?.comparison.add(marks)
+        options.heed(marks, patterns: patterns ?? task.spec?.files?.download, comparison)
         let sizeBytes = try desk?.narrow(&options, to: self, source) ?? selection.sizeBytes
         // While a desk runs, the terminal is its program's.
         let bar =
@@ -87,6 +94,8 @@ struct TreeDownload: Sendable {
             switch conflict.reason {
             case .changedLocally: change
             case .differentKind: "is a different kind of file"
+            case .setInUse:
+                "goes with a journal or an index, and one of them is locked or has changed"
             }
         return "client: kept \(shown(conflict.path)), which \(reason); \(version) is "
             + shown(conflict.savedAs)

@@ -46,6 +46,11 @@ struct UploadCacheFolder {
         if let record = record(of: task) { cache.freeze(as: record) }
     }
 
+    /// Records that a retry is sent what the task before it was.
+    func copyRecord(of task: String, for retry: String) {
+        if let sent = record(of: task) { record(sent, for: retry) }
+    }
+
     /// What is known of local files when those of a task, an array or a member come back.
     func origins(for task: String) -> FileOrigins {
         FileOrigins(upload: record(of: task), ledgerFolder: ledgerPath)

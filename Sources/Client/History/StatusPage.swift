@@ -205,7 +205,8 @@ struct StatusPage {
     // MARK: Files
 
     private var files: [Field] {
-        guard let files = task.spec?.files else { return [] }
+        let remarks: [Field] = task.remarks.map { ("Notice", $0.message) }
+        guard let files = task.spec?.files else { return remarks }
         let outputs = task.outputs
         let canCopy =
             task.state == "running" || task.array != nil && task.started != nil
@@ -218,7 +219,7 @@ struct StatusPage {
             ("Copy with", canCopy ? command("cp", "\(shortID):", "results/") : nil),
         ]
         let sent: [Field] = [("Files sent", files.inputs.map(StatusPage.size))]
-        return sent + softwareFields + fields + notices
+        return sent + softwareFields + fields + notices + remarks
             + missingFiles.flatMap(findingFields)
     }
 

@@ -116,12 +116,12 @@ struct DrainWatcher {
 
     private static func failure(ofStalled status: DrainStatusView) -> ClientFailure {
         let unsaved = status.unsaved ?? []
-        let tasks = unsaved.prefix(idsMax).map { "\n  task \($0.task): \($0.message)" }
+        let tasks = unsaved.prefix(idsMax).map { "task \($0.task): \($0.message)" }
         return ClientFailure(
             "node \(status.node) is not drained: it cannot store or copy the checkpoints of "
                 + "\(count(unsaved.count)), and leaves \(unsaved.count == 1 ? "it" : "them") running"
-                + tasks.joined()
-                + "\nThe node stays draining, and moves a task once its checkpoint is safe. Repeat "
+                + " (\(tasks.joined(separator: ". ")))"
+                + ". The node stays draining, and moves a task once its checkpoint is safe. Repeat "
                 + "this command to try again, or add --force to lose the work since the last checkpoint."
         )
     }

@@ -67,13 +67,14 @@ struct RankCopy {
     private var request: FileSelection.Request { path.isEmpty ? .all(patterns: []) : .path(path) }
 
     /// Merges the files into a folder.
-    func copy(into destination: String, force: Bool) async throws {
+    func copy(into destination: String, force: Bool, _ comparison: LocalComparison?) async throws {
         let download = ArrayDownload(request, of: task.id, into: destination, api, force: force)
         download.hasEnded = task.isTerminal
+        (download.comparison, download.patterns) = (comparison, task.spec?.files?.download)
         download.interruption.begin()
         try await files.merge(with: download)
         guard !files.reportLosses(), download.failureCount == 0 else { throw ExitCode(1) }
-        guard download.chunkCount > 0 else { throw absence }
+        guard download.chunkCount > 0 || download.hasDeletions else { throw absence }
     }
 
     /// The tree of the only rank that has files at the path.

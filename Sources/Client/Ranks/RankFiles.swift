@@ -6,6 +6,8 @@ import Model
 struct RankFiles {
     /// The files of each rank that has some.
     var trees: [Int: TreeView] = [:]
+    /// The marks of each rank that has some.
+    private var marks: [Int: TreeView] = [:]
     /// Why the files of a rank cannot be had.
     var causes: [Int: String] = [:]
     /// What is left out of each rank's files.
@@ -19,6 +21,7 @@ struct RankFiles {
     /// Takes what all ranks have stored, or `only` one; the task must have a `/work`.
     init(of task: TaskView, only: Int? = nil) {
         for rank in task.ranks ?? [] where only ?? rank.rank == rank.rank {
+            marks[rank.rank] = rank.outputs?.marks
             let hasResult = rank.ended != nil && !["lost", "running"].contains(rank.state)
             if let error = rank.outputs?.error {
                 causes[rank.rank] =
@@ -107,14 +110,16 @@ struct RankFiles {
     func merge(with download: ArrayDownload) async throws {
         download.isOfRanks = true
         defer { download.finish() }
-        func chunk(_ rank: Int, _ files: TreeView) -> ChunkView {
+        func chunk(_ rank: Int, _ files: TreeView?, marks: TreeView? = nil) -> ChunkView {
             var chunk = ChunkView(number: rank, indices: "\(rank)", state: "complete")
             chunk.outputs = OutputsView(files: files)
+            chunk.outputs?.marks = marks
             return chunk
         }
         if let checkpoint { try await download.merge([chunk(0, checkpoint)]) }
         download.omissions = omissions
-        try await download.merge(trees.sorted { $0.key < $1.key }.map { chunk($0.key, $0.value) })
+        let ranks = Set(trees.keys).union(marks.keys).sorted()
+        try await download.merge(ranks.map { chunk($0, trees[$0], marks: marks[$0]) })
     }
 }
 

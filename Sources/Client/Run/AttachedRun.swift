@@ -43,7 +43,7 @@ struct AttachedRun {
         terminal?.restore()
         interrupts.stop()
         typing?.end()
-        if let ended = ending.task { FileNotices.show(ended) }
+        if let ended = ending.task { FileNotices.show(ended, isAttached: true) }
         if let ended = ending.task { checkpoints.show(of: ended) }
         var fileCode: Int32?
         if let ended = ending.task { fileCode = await returnFiles(of: ended, desk) }

@@ -27,6 +27,7 @@ struct FileArguments: ParsableArguments {
                 + "folder when the task ends. Quote the pattern. Repeatable.",
             valueName: "pattern"))
     var download: [String] = []
+    @Flag(for: \.delete) var delete: Bool
     @Option(
         help: ArgumentHelp(
             "Send an installed folder, such as a tool or an environment. The task sees it "
@@ -60,6 +61,10 @@ struct FileArguments: ParsableArguments {
             throw ClientFailure(
                 run: "--with-env cannot be combined with --without-env; omit one of them")
         }
+        guard here || !delete else {
+            throw ClientFailure(run: "--delete applies to the folder that --here sends; add --here")
+        }
+        try spec.set(\.delete, from: delete)
         try spec.set(\.checkpoint, from: checkpoint.first)
         try spec.set(\.moreCheckpoints, from: Array(checkpoint.dropFirst()))
         try spec.set(\.checkpointEverySeconds, from: checkpointEvery)

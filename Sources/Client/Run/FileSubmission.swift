@@ -34,7 +34,14 @@ struct FileSubmission {
     var fileReturn: FileReturn {
         FileReturn(
             api: api, isWanted: files.returnsFiles, patterns: plain.spec.files?.download ?? [],
-            cache: plan.mirrorsFolder ? cache : nil)
+            cache: plan.mirrorsFolder ? cache : nil, comparison: comparison)
+    }
+
+    private var comparison: LocalComparison? {
+        guard files.returnsFiles, let id = plain.id else { return nil }
+        return LocalComparison(
+            of: id, patterns: plain.spec.files?.download ?? [], isWhole: files.here,
+            deletes: files.delete, records: UploadCacheFolder())
     }
 
     /// What brings the task's files back while it runs, if it was submitted as a desk.
@@ -99,6 +106,13 @@ struct FileSubmission {
     mutating func submit() async throws -> SubmitReply {
         do {
             return try await Submission(connection: api.connection, request: request).submit()
+        } catch let failure as ClientFailure where failure.refusal?.lacksDelete == true {
+            throw ClientFailure(api.connection.upgradeAdvice(for: "apply --delete"), code: 125)
+        } catch let failure as ClientFailure
+            where failure.refusal?.lacksLocalPaths == true && request.spec.localPaths != nil
+        {
+            request.spec.localPaths = nil
+            return try await submit()
         } catch let failure as ClientFailure where failure.refusal?.lacksArrays == true {
             let advice = api.connection.upgradeAdvice(for: "run arrays or dependencies")
             throw ClientFailure(advice, code: 125)
@@ -110,12 +124,27 @@ struct FileSubmission {
         }
     }
 
+    /// Has the paths of the current folder lead to `/work`, if that is what `--here` sends.
+    mutating func linkFolder(logicalPath: String?) {
+        guard files.here, let real = LocalPath(".").resolved else { return }
+        let logical = logicalPath.flatMap {
+            $0.isAbsolutePath && $0 != real && LocalPath($0).resolved == real ? $0 : nil
+        }
+        let paths = [real] + (logical.map { [$0] } ?? [])
+        request.spec.localPaths = paths
+        let notice = FolderLinkNotice(
+            command: plan.command, environment: plain.spec.environment ?? [])
+        if let text = paths.lazy.compactMap(notice.text).first { Output.error("client: \(text)") }
+    }
+
     /// Submits the task as a desk; a cluster that refuses only that runs it without.
     mutating func submitDesk() async throws -> SubmitReply {
         request.spec.desk = true
         do {
             return try await submit()
-        } catch let failure as ClientFailure where [400, 409].contains(failure.refusal?.status) {
+        } catch let failure as ClientFailure
+            where [400, 409].contains(failure.refusal?.status) && !files.delete
+        {
             request.spec.desk = nil
             let reply = try await submit()
             Output.error(

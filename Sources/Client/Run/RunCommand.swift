@@ -104,6 +104,8 @@ struct RunCommand: AsyncParsableCommand {
             }
             // Before signals are caught: Ctrl-C ends the client, and with it the pull or the upload.
             var (id, submission) = try await prepare(spec, connection)
+            submission.linkFolder(logicalPath: ProcessInfo.processInfo.environment["PWD"])
+            if let notice = unreadInputNotice { Output.error("client: \(notice)") }
             let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
             let interrupts =
                 detach
@@ -188,6 +190,18 @@ struct RunCommand: AsyncParsableCommand {
             let folders = choice.folders.joined(separator: ", ")
             throw ClientFailure(run: "cannot send \(folders): \(error.cause)\(way)")
         }
+    }
+
+    /// Says that a file on standard input does not reach the task; a loop that reads it is past its start.
+    private var unreadInputNotice: String? {
+        var status = stat()
+        guard !task.stdin, fstat(STDIN_FILENO, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
+            status.st_size > 0, lseek(STDIN_FILENO, 0, SEEK_CUR) == 0
+        else { return nil }
+        return "the file on standard input does not reach the task; "
+            + (detach || array.isGiven
+                ? "-i is only for one attached task, so send it with --upload"
+                : "to send it, add -i")
     }
 
     /// The terminal at which the user sits, if the task is to have it.

@@ -22,9 +22,11 @@ struct RunLine {
         }
         words += (spec.moreCheckpoints ?? []).flatMap { ["--checkpoint", $0] }
         let dependencies = spec.dependencies ?? []
-        if let files = spec.files {
+        if spec.delete == true { words.append("--here") }
+        if var files = spec.files {
+            if spec.delete == true { files.inputs = nil }
             let isImplied =
-                spec.software != nil || spec.checkpoint != nil
+                spec.software != nil || spec.checkpoint != nil || spec.delete == true
                 || dependencies.contains { $0.upload != nil }
             words += RunLine.arguments(for: files, isImplied: isImplied)
         }

@@ -162,6 +162,7 @@ struct ScheduleAddCommand: AsyncParsableCommand {
             (task.tty, "--tty", "nobody is attached to a run"),
             (task.notBefore != nil, "--at", "--cron sets the times"),
             (!files.uploadFrom.isEmpty, "--upload-from", "runs cannot depend on other tasks"),
+            (files.delete, "--delete", "the files of a run do not come back by themselves"),
             (task.restart == "always", "--restart always", "the first run would never end"),
         ]
         for (isGiven, flag, cause) in refusals where isGiven {

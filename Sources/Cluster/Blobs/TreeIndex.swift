@@ -234,7 +234,8 @@ struct TreeIndex: Sendable {
     private static func references(of record: TaskRecord) -> [Found] {
         var found: [Found] = []
         func add(_ outputs: AttemptOutputs, isPending: Bool, _ node: NodeID?, _ time: WallTime?) {
-            for (tree, role) in [(outputs.files, Role.files), (outputs.log, .log)] {
+            let trees = [(outputs.files, Role.files), (outputs.marks, .files), (outputs.log, .log)]
+            for (tree, role) in trees {
                 guard let tree else { continue }
                 let reference = Reference(tree: tree.digest, role: isPending ? .pinned : role)
                 found.append((reference, node, time))

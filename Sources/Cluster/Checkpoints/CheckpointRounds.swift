@@ -61,8 +61,9 @@ struct CheckpointRounds: Sendable {
             rounds[id] = nil
             return [.checkpoints(.stored(id, request, .notStored(CheckpointFailure(.interrupted))))]
         }
+        // No earlier release runs a rank, so a record that names one is out of date.
         let older = roster.entries.dropFirst().filter {
-            context.ranks.membership.member($0.node)?.metadata.features ?? .current < .release4
+            context.ranks.membership.member($0.node)?.metadata.features == .release3
         }
         let entries = older.isEmpty ? roster.entries : [roster.entries[0]]
         let number = counter.next()

@@ -79,7 +79,8 @@ struct ParentOutputs {
         var parts: [OutputPart] = []
         for (number, outputs) in all.enumerated() {
             guard let tree = try take(outputs, parent.id) else { continue }
-            parts.append(OutputPart(tree: tree, firstIndex: all.count > 1 ? UInt32(number) : nil))
+            let index = all.count > 1 ? UInt32(number) : nil
+            parts.append(OutputPart(tree: tree, marks: outputs.marks?.digest, firstIndex: index))
         }
         return parts
     }
@@ -117,7 +118,9 @@ struct ParentOutputs {
         for (outputs, indices, failed) in found {
             guard let tree = try take(outputs, id) else { continue }
             imported.overwritten = imported.overwritten ?? outputs.overwritten
-            chunks.append(ChunkFiles(tree: tree, indices: indices, failed: failed))
+            chunks.append(
+                ChunkFiles(
+                    tree: tree, marks: outputs.marks?.digest, indices: indices, failed: failed))
         }
         return (chunks, completeCount)
     }

@@ -39,7 +39,7 @@ enum Adoption {
         switch container.state {
         case .started where allocation.endCause != .forfeited:
             self = Adoption.resuming(allocation, age: container.age, row, record, context)
-        case .created, .started, .noted, .used, .stopped, .killed:
+        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop:
             // A container that was created and never started is no attempt.
             if container.state == .created { allocation.phase = .creating }
             let cause = allocation.endCause ?? .handedBack

@@ -90,6 +90,8 @@ struct Allocation: Sendable {
         switch event {
         case .noted(let text): note = AttemptReason.joining(note, note: text, exit: nil)
         case .killed(let cause): endCause = endCause ?? cause
+        // The other ranks have been stopped meanwhile, and a forfeited claim has no result.
+        case .exitedBeforeStop: if claim.rank == nil, endCause != .forfeited { endCause = nil }
         case .used(let used): usage = used
         case .stopped(let time): ended = time
         case .created, .started, .exited, .failed, .vanished, .declined: break

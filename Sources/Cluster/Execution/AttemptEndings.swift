@@ -88,6 +88,7 @@ struct AttemptEndings: Sendable {
         guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
         var outputs = outputs
         outputs.checkpoint = checkpoint
+        if !context.keepsMarks { outputs.marks = nil }
         // The note has shown the notice so far, and a reason has no room for it twice.
         if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
             allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))

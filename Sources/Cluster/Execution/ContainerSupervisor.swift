@@ -70,7 +70,8 @@ struct ContainerSupervisor: Sendable {
                 + [.supervisor(.startIfReady(id.task))]
         case .started: return started(allocation, context, table)
         case .killed where mutation.isOn(.failsDisplacedTasks): break
-        case .noted, .killed, .used, .stopped: allocations[id]?.learn(event)
+        case .exitedBeforeStop where mutation.isOn(.ignoresExitBeforeStop): break
+        case .noted, .killed, .used, .stopped, .exitedBeforeStop: allocations[id]?.learn(event)
         case .exited(let status): return exited(allocation, status, failure: nil, context, table)
         case .failed(let failure):
             let status = ExitStatus(code: failure.code)
@@ -447,7 +448,7 @@ struct ContainerSupervisor: Sendable {
     private mutating func cleanUp(_ id: ContainerID, after event: ContainerEvent) -> [Action] {
         switch event {
         case .created, .started: return kill(id, because: .forfeited)
-        case .noted, .used, .stopped, .killed: return []
+        case .noted, .used, .stopped, .killed, .exitedBeforeStop: return []
         case .exited, .failed, .vanished, .declined:
             preparer.forget(id)
             var actions: [Action] = [.container(id, .remove)]

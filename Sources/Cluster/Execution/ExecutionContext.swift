@@ -15,6 +15,8 @@ struct ExecutionContext {
     let pressureReports: Int
     /// Whether every member can handle logs that are stored as file trees.
     let storesLogs: Bool
+    /// Whether every member keeps `AttemptOutputs.marks` with a chunk's result.
+    let keepsMarks: Bool
     /// The file trees on this node's disk.
     let storedTrees: TreeRetention
 

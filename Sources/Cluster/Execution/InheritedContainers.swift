@@ -29,7 +29,7 @@ struct InheritedContainers: Sendable {
     mutating func discard(_ container: AdoptedContainer) -> [Action] {
         let id = container.id
         switch container.state {
-        case .created, .started, .noted, .used, .stopped, .killed:
+        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop:
             orphans.insert(id)
             // Peers may tell the table of the attempt before the next daemon looks.
             return [.container(id, .noteEnd(.forfeited)), .container(id, .kill)]

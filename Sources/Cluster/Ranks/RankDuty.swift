@@ -106,7 +106,8 @@ extension Allocation {
         case .exited, .failed, .vanished:
             claim.rank?.step = .exited(rank.exit ?? event)
             return true
-        case .created, .started, .noted, .used, .stopped, .killed, .declined: return false
+        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .declined:
+            return false
         }
     }
 }

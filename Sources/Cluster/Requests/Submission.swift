@@ -141,7 +141,7 @@ struct Submission: Sendable {
 extension TaskSpec {
     /// The level that a node needs to understand the task.
     var requiredFeatures: FeatureLevel {
-        guard checkpoint?.isSingleFolder != false else { return .release4 }
+        guard checkpoint?.isSingleFolder != false, !deletesLocally else { return .release4 }
         guard software == nil, schedule?.repeatsAfter == nil, due?.isRepeat != true else {
             return .release3
         }

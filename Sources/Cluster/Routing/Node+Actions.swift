@@ -131,6 +131,7 @@ extension Node {
             node: id, now: now, clock: clock.wall, isLeaseHeld: lock.holdsLease(at: now),
             isQuorumLost: !lock.holdsLease(at: now) && QuorumLoss(lock, membership) != nil,
             guardDeadline: lease.guardDeadline, pressureReports: scheduler.stealer.reportCount,
-            storesLogs: features.isOpen(.files), storedTrees: trees.stored)
+            storesLogs: features.isOpen(.files), keepsMarks: features.isOpen(.release4),
+            storedTrees: trees.stored)
     }
 }

@@ -108,6 +108,8 @@ package enum NodeMutation: String, MutationSwitch {
     case movesLastAttempts
     /// Stops a task at a drain's deadline although its checkpoint cannot be stored or copied.
     case movesUnsavedTasks
+    /// A program that had exited when its stop came counts as stopped.
+    case ignoresExitBeforeStop
     /// Reports that it is drained while it still holds claims.
     case drainsWithoutWaiting
 }

@@ -48,6 +48,10 @@ package struct SpecView: Hashable, Sendable {
     package var constraints: [String]?
     /// What the task finds in `/work`, and what is kept of that folder.
     package var files: FilesView?
+    /// The paths of the submitter's folder that was sent as `/work`.
+    package var localPaths: [String]?
+    /// Whether the inputs that the task deletes are removed from that folder too.
+    package var delete: Bool?
     /// The folder of `/work` that is stored, and put back for the next attempt.
     package var checkpoint: String?
     /// Further such folders.

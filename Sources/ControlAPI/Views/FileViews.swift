@@ -34,6 +34,11 @@ package struct OutputsView: Codable, Hashable, Sendable {
     package var lost: Bool?
     /// Which files were overwritten within a chunk, or met others of their name among the inputs.
     package var notices: [String]?
+    /// Has an empty file below `deleted` for each input that is gone, and below `unchanged` for each
+    /// of `files` that is as it was sent.
+    package var marks: TreeView?
+    /// What made the results differ from those of a local run; one for each cause.
+    package var remarks: [RemarkView]?
 
     /// Makes a view.
     package init(
@@ -45,6 +50,19 @@ package struct OutputsView: Codable, Hashable, Sendable {
         self.error = error
         self.lost = lost
         self.notices = notices
+    }
+}
+
+/// Something that a person should know about a task's results.
+package struct RemarkView: Codable, Hashable, Sendable {
+    /// The raw value of an `OutputRemark.Cause`.
+    package var cause: String
+    /// What has happened and what to do; for an array it begins with the members.
+    package var message: String
+
+    /// Makes a view.
+    package init(cause: String, message: String) {
+        (self.cause, self.message) = (cause, message)
     }
 }
 

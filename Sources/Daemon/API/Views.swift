@@ -69,14 +69,16 @@ extension OutputsView {
     /// What the API shows of an attempt's outputs; `nil` when there is nothing.
     init?(_ outputs: AttemptOutputs) {
         let notices = outputs.notices
-        guard
-            outputs.files != nil || outputs.log != nil || outputs.failure != nil || !notices.isEmpty
-        else {
-            return nil
-        }
         self.init(
             files: outputs.files.map(TreeView.init), log: outputs.log.map(TreeView.init),
             error: outputs.failure, notices: notices.isEmpty ? nil : notices)
+        marks = outputs.marks.map(TreeView.init)
+        if !outputs.remarks.isEmpty {
+            remarks = outputs.remarks.map {
+                RemarkView(cause: $0.cause.rawValue, message: $0.message)
+            }
+        }
+        guard self != OutputsView() else { return nil }
     }
 }
 

@@ -1,6 +1,6 @@
 /// Counts paths and keeps the first, for a message that stays short however many there are.
 package struct PathTally: Hashable, Sendable {
-    private var first: TreePath?
+    private var first: [UInt8]?
     private var count = 0
 
     /// How many bytes of the end of a path are shown.
@@ -10,14 +10,17 @@ package struct PathTally: Hashable, Sendable {
     package init() {}
 
     /// Counts a path.
-    package mutating func add(_ path: TreePath) {
+    package mutating func add(_ path: TreePath) { add(path.bytes) }
+
+    /// Counts a path that need not lie in a tree.
+    package mutating func add(_ path: [UInt8]) {
         first = first ?? path
         count += 1
     }
 
     /// Such as `'out.txt' and 2 more`; `nil` when there is no path.
     package var text: String? {
-        guard let bytes = first?.bytes else { return nil }
+        guard let bytes = first else { return nil }
         // A cut must not begin inside a character.
         let end = bytes.suffix(Self.shownSizeBytesMax).drop(while: UTF8.isContinuation)
         let shown = (end.count < bytes.count ? "..." : "") + String(decoding: end, as: UTF8.self)

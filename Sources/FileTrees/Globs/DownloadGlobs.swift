@@ -96,6 +96,9 @@ package struct DownloadGlobs: Sendable {
         return left.map(\.text)
     }
 
+    /// Whether the path, or something below it, can match.
+    package func reaches(_ path: TreePath) -> Bool { decision(on: path, isFolder: true) != .skip }
+
     func decision(on path: TreePath, isFolder: Bool) -> PackDecision {
         let names = path.names
         if patterns.contains(where: { $0.matches(names, isFolder: isFolder) }) { return .include }

@@ -86,7 +86,7 @@ package final class MergeHistory {
 
     /// Whether a merge by this author wrote the local file or link, and nobody has changed it.
     package func isUnchanged(_ path: TreePath, in folder: String, _ options: MergeOptions) -> Bool {
-        Self.parent(of: path, in: folder)?.file.status(of: FileName(path.name))
+        OutputFolder.parent(of: path, in: folder)?.file.status(of: FileName(path.name))
             .map { options.origins.wasDownloaded($0, by: options.author) } ?? false
     }
 
@@ -102,21 +102,19 @@ package final class MergeHistory {
         _ path: TreePath, from folder: String, keeps: Bool, _ options: MergeOptions
     ) throws(FileTreeError) {
         let record = records.removeValue(forKey: path)
-        guard let parent = Self.parent(of: path, in: folder) else { return }
+        guard let parent = OutputFolder.parent(of: path, in: folder) else { return }
         if let name = record?.createdName {
             unlinkat(parent.descriptor, FileName(name).text, AT_REMOVEDIR)
         }
         let name = FileName(path.name)
-        guard var local = parent.file.status(of: name),
+        guard let local = parent.file.status(of: name),
             options.origins.wasDownloaded(local, by: options.author)
         else { return }
         guard keeps else { return parent.file.remove(name) }
-        let place = try options.replaced.keep(path.name, in: parent, as: path.names, below: folder)
-        // A further hard link moves the ctime.
-        let present = parent.file.status(of: name)
-        local.changedNanoseconds = present?.changedNanoseconds ?? 0
-        guard present == local else { return }
-        parent.file.remove(name)
+        guard
+            let place = try options.replaced.move(
+                path.name, being: local, in: parent, as: path.names, below: folder)
+        else { return }
         options.note(.withdrawn(parent.localPath(of: path.name), keptIn: place))
     }
 
@@ -164,14 +162,5 @@ package final class MergeHistory {
         writer.signed(entry.kind == .folder ? 0 : entry.modifiedNanoseconds)
         writer.blob(entry.linkTarget)
         return BlobDigest(hashing: writer.bytes)
-    }
-
-    /// Follows no link on the way.
-    private static func parent(of path: TreePath, in folder: String) -> OutputFolder? {
-        path.parent.names.map(Array.init).reduce(try? OutputFolder.destination(folder)) {
-            outer, name in
-            guard let outer, let file = outer.file.enterFolder(FileName(name)) else { return nil }
-            return OutputFolder(file: file, path: .root, localPath: outer.localPath(of: name))
-        }
     }
 }

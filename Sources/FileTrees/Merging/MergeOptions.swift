@@ -12,6 +12,12 @@ package struct MergeOptions {
     package var keepsAllReplaced = false
     /// What earlier merges by the same author have brought; it learns of this one.
     package var history: MergeHistory?
+    /// What the task has deleted, and which of the tree's files are no results.
+    package var marks = OutputMarks()
+    /// The patterns by which the tree's files were chosen, if there were any.
+    package var downloads: DownloadGlobs?
+    /// Learns what the task has written, if the destination is the folder that it was sent.
+    package var comparison: FolderComparison?
     /// Names the task or chunk that wrote the tree: its files take the place of its own earlier ones.
     package var author = ""
     /// The paths that the user asked for; a `LocalOnlyFolder` that holds one is written to.
@@ -56,6 +62,8 @@ package struct MergeConflict: Hashable, Sendable {
         case changedLocally
         /// It is another kind of entry, such as a folder where the tree has a file.
         case differentKind
+        /// It, or a file that belongs with it such as a journal, is locked or has changed.
+        case setInUse
     }
 
     /// The local entry, beginning with the destination.
@@ -70,6 +78,8 @@ package struct MergeConflict: Hashable, Sendable {
 package enum MergeNote: Hashable, Sendable {
     /// A local file or link was replaced, and its old version is below this folder.
     case replaced(String, keptIn: String)
+    /// A local file was replaced, and these companions of it were moved with its old version.
+    case companions([String], of: String, keptIn: String)
     /// A file or link that the task no longer has was moved below this folder.
     case withdrawn(String, keptIn: String)
     /// A local folder was left as it is, without the tree's entries at that path.

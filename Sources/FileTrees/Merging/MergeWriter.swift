@@ -34,10 +34,12 @@ final class MergeWriter {
     private var written: Set<UInt64> = []
     /// The links that were written.
     private var links: [(path: String, target: [UInt8])] = []
+    private lazy var unchanged = options.marks.unchangedWithFolders
+    private var beside: BesideNames
     private var result = MergeResult()
 
-    /// How many names beside a local entry are tried.
-    private static let besideCountMax = 10_000
+    /// The author of unchanged uploads, which any result may replace.
+    private static let uploadAuthor = "unchanged upload"
     /// How many links are checked for a target at the end.
     private static let checkedLinkCountMax = 100_000
 
@@ -45,6 +47,7 @@ final class MergeWriter {
         self.options = options
         self.destination = MergeDestination(destination, options: options)
         cache = options.subpath.isRoot ? options.cache.map(CacheUpdate.init) : nil
+        beside = BesideNames(suffix: options.conflictSuffix)
         times = LocalTimes(editNanoseconds: options.editNanoseconds)
     }
 
@@ -68,6 +71,7 @@ final class MergeWriter {
             try placeCurrent()
             if times.adjust(&entry) { options.note(.backdated) }
             cache?.begin(entry)
+            if isResult(entry) { options.comparison?.note(entry) }
             let folders = try openFolders()
             let parent = try folders.parent(of: entry.path)
             let name = destination.name(of: entry.path)
@@ -106,12 +110,43 @@ final class MergeWriter {
     /// Whether the task's version may take the name of a local file or link.
     private func mayReplace(_ local: FileStatus) -> Bool {
         guard !written.contains(local.fingerprint) else { return false }
-        if options.force || isEarlierVersion(local) { return true }
+        return isSuperseded(local) || isOld(local) && cache?.recorded?.status ?? local == local
+    }
+
+    /// Whether a local file or link gives way however new it is.
+    private func isSuperseded(_ local: FileStatus) -> Bool {
+        options.force || isEarlierVersion(local)
+            || options.origins.wasDownloaded(local, by: Self.uploadAuthor)
+    }
+
+    private func isOld(_ local: FileStatus) -> Bool {
         guard let since = options.unchangedSinceNanoseconds else { return false }
         // A coarse timestamp is rounded down, so the change may have been later than it says.
         return local.changedNanoseconds <= since
             - FileClock.resolution(of: local.changedNanoseconds)
-            && cache?.recorded?.status ?? local == local
+    }
+
+    private func isInUse(_ set: CompanionSet?) -> Bool {
+        set?.isInUse { written.contains($0.fingerprint) || isSuperseded($0) || isOld($0) } ?? false
+    }
+
+    /// The companions that must not lie beside the task's version of their main file.
+    private func staleCompanions(in set: CompanionSet?, of path: TreePath)
+        -> [CompanionSet.Companion]
+    {
+        guard CompanionSet.split(path.name) == nil else { return [] }
+        return (set?.companions ?? []).filter { companion in
+            let path = TreePath(unchecked: path.bytes + companion.suffix)
+            if options.marks.deleted.contains(path) { return true }
+            guard companion.isJournal, !isEarlierVersion(companion.status) else { return false }
+            // What the task has made of one that no pattern matches is not known.
+            return !options.origins.wasSent(companion.status)
+                || options.downloads?.matches(path, isFolder: false) == false
+        }
+    }
+
+    private func isResult(_ entry: TreeEntry) -> Bool {
+        !unchanged.contains(entry.path)
     }
 
     /// Whether an earlier download from the same task wrote a local file or link.
@@ -159,12 +194,12 @@ final class MergeWriter {
         {
             return try parent.open(entry, named: other)
         }
-        for other in namesBeside(name) {
+        for other in beside.candidates(for: name, in: parent) {
             guard let created = try create(other) else { continue }
             report(.differentKind, name, savedAs: other, in: parent)
             return created
         }
-        throw noFreeName(beside: name, in: parent)
+        throw BesideNames.exhaustion(beside: name, in: parent)
     }
 
     // MARK: Files and links
@@ -211,61 +246,111 @@ final class MergeWriter {
 
     private func place(_ incoming: Incoming) throws(FileTreeError) {
         let (new, name) = (incoming.new, incoming.name)
-        let (target, path) = (FileName(name), new.entry.path)
-        let local = new.folder.file.status(of: target)
-        var isOnlyCopy = false
-        if let local {
-            let isFree = mayReplace(local)
-            // The user has gone on from this very version.
-            if !isFree, let earlier = options.history?.content(of: path),
-                earlier == incoming.content
-            {
-                return result.identicalCount += 1
+        let (target, path, folder) = (FileName(name), new.entry.path, new.folder.file)
+        guard let local = folder.status(of: target) else {
+            let isCompanion = CompanionSet.split(name) != nil
+            guard !isCompanion || !isInUse(CompanionSet(around: name, in: folder)) else {
+                return isResult(new.entry) ? try placeBeside(incoming, .setInUse) : ()
             }
-            guard local.kind == new.entry.kind || givesWay(local, named: name) else {
-                return try placeBeside(incoming, .differentKind)
+            try complete(incoming)
+            guard try rename(new, to: name, replaces: false) else {
+                return try renameBeside(new, name, .changedLocally)
             }
-            let isEarlier =
-                !isFree && !written.contains(local.fingerprint)
-                && options.history?.wasMerged(local, named: target, in: new.folder.file, as: path)
-                    == true
-            guard isFree || isEarlier else {
-                guard new.isIdentical(to: target, status: local) else {
-                    return try placeBeside(incoming, .changedLocally)
-                }
-                return result.identicalCount += 1
-            }
-            let isKnown = !options.keepsAllReplaced && (isEarlier || options.origins.isKnown(local))
-            isOnlyCopy = !isKnown && !new.isIdentical(to: target, status: local)
+            return updateCache(name, in: folder)
         }
+        let isFree = mayReplace(local)
+        guard isResult(new.entry) || isFree && local.kind == new.entry.kind else { return }
+        // The user has gone on from this very version.
+        if !isFree, let earlier = options.history?.content(of: path), earlier == incoming.content {
+            return result.identicalCount += 1
+        }
+        guard local.kind == new.entry.kind || givesWay(local, named: name) else {
+            return try placeBeside(incoming, .differentKind)
+        }
+        let isEarlier =
+            !isFree && !written.contains(local.fingerprint)
+            && options.history?.wasMerged(local, named: target, in: folder, as: path) == true
+        guard !new.isIdentical(to: target, status: local) else {
+            result.identicalCount += 1
+            return (isFree || isEarlier) && isResult(new.entry)
+                ? try adopt(local, for: incoming) : ()
+        }
+        guard isFree || isEarlier else { return try placeBeside(incoming, .changedLocally) }
+        try overwrite(local, with: incoming, isEarlier: isEarlier)
+    }
+
+    /// Gives a local file with the task's content the task's mode and time; it keeps its inode if it can.
+    private func adopt(_ local: FileStatus, for incoming: Incoming) throws(FileTreeError) {
+        let (new, name, folder) = (incoming.new, incoming.name, incoming.new.folder.file)
         try complete(incoming)
-        guard try replace(local, at: name, by: new, keeps: isOnlyCopy) else {
+        guard local.kind == .file, let mode = folder.status(of: new.name)?.mode,
+            let file = folder.openFile(FileName(name)), file.status == local,
+            mode == local.mode || fchmod(file.descriptor, mode) == 0,
+            futimens(file.descriptor, FileClock.times(modified: new.entry.modifiedNanoseconds))
+                == 0, let status = file.status
+        else {
+            if try replace(local, at: name, by: new, keeps: false) { updateCache(name, in: folder) }
+            return
+        }
+        noteWritten(status, as: new.entry)
+        cache?.replace(with: status)
+    }
+
+    /// Replaces a local file that has other content, unless it is one of a set that is in use.
+    private func overwrite(_ local: FileStatus, with incoming: Incoming, isEarlier: Bool)
+        throws(FileTreeError)
+    {
+        let (new, name, origins) = (incoming.new, incoming.name, options.origins)
+        let set = CompanionSet(around: name, in: new.folder.file)
+        guard !isInUse(set) else {
+            return isResult(new.entry) ? try placeBeside(incoming, .setInUse) : ()
+        }
+        let isKnown = !options.keepsAllReplaced && (isEarlier || origins.isKnown(local))
+        let isUnsent = !isEarlier && !origins.wasSent(local) && !isEarlierVersion(local)
+        let stale = staleCompanions(in: set, of: new.entry.path)
+        try complete(incoming)
+        guard try replace(local, at: name, by: new, keeps: !isKnown, along: stale) else {
             return try renameBeside(new, name, .changedLocally)
         }
-        if let cache, let status = new.folder.file.status(of: target) {
-            cache.replace(with: status)
-        }
+        if isUnsent { options.comparison?.noteUnsent(new.entry.path) }
+        updateCache(name, in: new.folder.file)
+    }
+
+    private func updateCache(_ name: [UInt8], in folder: OpenFile) {
+        if let cache, let status = folder.status(of: FileName(name)) { cache.replace(with: status) }
     }
 
     /// Gives the entry the name of a local one; `false` if that has changed since it was judged.
     private func replace(
-        _ local: FileStatus?, at name: [UInt8], by new: NewEntry, keeps: Bool
+        _ local: FileStatus, at name: [UInt8], by new: NewEntry, keeps: Bool,
+        along companions: [CompanionSet.Companion] = []
     ) throws(FileTreeError) -> Bool {
-        guard var expected = local else { return try rename(new, to: name, replaces: false) }
         // Closing can take long on a network file system, and so can keeping, so look again.
         func status() -> FileStatus? { new.folder.file.status(of: FileName(name)) }
-        guard keeps || status() != expected else {
+        guard keeps || !companions.isEmpty || status() != local else {
             return try rename(new, to: name, replaces: true)
         }
-        guard options.force || status() == expected else { return false }
+        guard options.force || status() == local else { return false }
+        let names = destination.names(of: new.entry.path)
         let place = try options.replaced.keep(
-            name, in: new.folder, as: destination.names(of: new.entry.path),
-            below: destination.folder)
+            name, in: new.folder, as: names, below: destination.folder)
         // A further hard link moves the ctime.
-        let present = status()
-        expected.changedNanoseconds = present?.changedNanoseconds ?? 0
-        guard options.force || present == expected else { return false }
-        defer { options.note(.replaced(new.folder.localPath(of: name), keptIn: place)) }
+        var present = status()
+        present?.changedNanoseconds = local.changedNanoseconds
+        guard options.force || present == local else { return false }
+        for companion in companions {
+            let moved = try options.replaced.move(
+                companion.name, being: companion.status, in: new.folder,
+                as: names.dropLast() + [companion.name[...]], below: destination.folder)
+            guard moved != nil else { return false }
+        }
+        let (path, others) = (new.folder.localPath(of: name), companions.map(\.name))
+        defer {
+            options.note(
+                others.isEmpty
+                    ? .replaced(path, keptIn: place)
+                    : .companions(others.map(new.folder.localPath), of: path, keptIn: place))
+        }
         return try rename(new, to: name, replaces: true)
     }
 
@@ -275,7 +360,7 @@ final class MergeWriter {
     ) throws(FileTreeError) {
         let (new, name) = (incoming.new, incoming.name)
         var earlier: (name: [UInt8], status: FileStatus)?
-        for other in namesBeside(name) {
+        for other in beside.candidates(for: name, in: new.folder) {
             guard let status = new.folder.file.status(of: FileName(other)) else { break }
             if new.isIdentical(to: FileName(other), status: status) {
                 written.insert(status.fingerprint)
@@ -293,10 +378,11 @@ final class MergeWriter {
     private func renameBeside(
         _ new: NewEntry, _ name: [UInt8], _ reason: MergeConflict.Reason
     ) throws(FileTreeError) {
-        for other in namesBeside(name) where try rename(new, to: other, replaces: false) {
+        for other in beside.candidates(for: name, in: new.folder)
+        where try rename(new, to: other, replaces: false) {
             return report(reason, name, savedAs: other, in: new.folder)
         }
-        throw noFreeName(beside: name, in: new.folder)
+        throw BesideNames.exhaustion(beside: name, in: new.folder)
     }
 
     /// Gives the entry its name; `false` if that is taken and may not be replaced.
@@ -314,41 +400,30 @@ final class MergeWriter {
         }
         new.keep()
         result.writtenCount += 1
-        if let status = new.folder.file.status(of: target) {
-            written.insert(status.fingerprint)
-            options.origins.recordDownload(status, by: options.author)
-        }
+        if let status = new.folder.file.status(of: target) { noteWritten(status, as: new.entry) }
         if new.entry.kind == .link, links.count < Self.checkedLinkCountMax {
             links.append((new.folder.localPath(of: name), new.entry.linkTarget))
         }
         return true
     }
 
-    // MARK: Conflicts
-
-    private func namesBeside(_ name: [UInt8]) -> some Sequence<[UInt8]> {
-        let suffix = options.conflictSuffix.utf8.prefix(128).filter { $0 != .slash && $0 != 0 }
-        return (1...Self.besideCountMax).lazy.map { number in
-            let ending = suffix + (number == 1 && !suffix.isEmpty ? "" : ".\(number)").utf8
-            return name.prefix(TreeLimits.nameSizeBytesMax - ending.count) + ending
-        }
+    private func noteWritten(_ status: FileStatus, as entry: TreeEntry) {
+        written.insert(status.fingerprint)
+        options.origins.recordDownload(
+            status, by: isResult(entry) ? options.author : Self.uploadAuthor)
     }
+
+    // MARK: Conflicts
 
     private func report(
         _ reason: MergeConflict.Reason, _ name: [UInt8], savedAs other: [UInt8],
         in folder: OutputFolder
     ) {
         result.conflictCount += 1
+        beside.note(name, savedAs: other, in: folder)
         options.conflict(
             MergeConflict(
                 path: folder.localPath(of: name), savedAs: folder.localPath(of: other),
                 reason: reason))
-    }
-
-    private func noFreeName(beside name: [UInt8], in folder: OutputFolder) -> FileTreeError {
-        FileTreeError(
-            .limit,
-            "\(FileTreeError.quoted(folder.localPath(of: name))) already has "
-                + "\(Self.besideCountMax) other versions beside it; remove some")
     }
 }

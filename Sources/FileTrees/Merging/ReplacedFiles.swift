@@ -43,6 +43,22 @@ package final class ReplacedFiles {
         }
     }
 
+    /// Keeps a file or link like `keep`, and removes it; `nil` if it has changed meanwhile, and stays.
+    func move(
+        _ name: [UInt8], being status: FileStatus, in parent: OutputFolder,
+        as names: [ArraySlice<UInt8>], below destination: String
+    ) throws(FileTreeError) -> String? {
+        let place = try keep(name, in: parent, as: names, below: destination)
+        // A further hard link moves the ctime.
+        var present = parent.file.status(of: FileName(name))
+        present?.changedNanoseconds = status.changedNanoseconds
+        guard present == status else { return nil }
+        guard unlinkat(parent.descriptor, FileName(name).text, 0) == 0 else {
+            throw .system("remove", parent.localPath(of: name))
+        }
+        return place
+    }
+
     private func openFolder(below destination: String) throws(FileTreeError) -> OutputFolder {
         if let folder { return folder }
         var all = try OutputFolder.destination(destination)

@@ -23,12 +23,9 @@ package struct CheckpointMarks: Hashable, Sendable {
     package init(in manifest: TreeManifest, from source: some BlobSource) throws {
         self.init()
         try manifest.forEachEntry(from: source) { entry in
-            func marked(below top: TreePath) -> TreePath? {
-                guard entry.kind == .file, top.contains(entry.path) else { return nil }
-                return TreePath(valid: Array(entry.path.bytes.dropFirst(top.bytes.count + 1)))
-            }
-            if let path = marked(below: Self.deletedFolder) { deleted.append(path) }
-            if let path = marked(below: Self.ignoredFolder) { ignored.append(path) }
+            guard entry.kind == .file else { return }
+            if let path = entry.path.relative(to: Self.deletedFolder) { deleted.append(path) }
+            if let path = entry.path.relative(to: Self.ignoredFolder) { ignored.append(path) }
         }
     }
 

@@ -37,6 +37,8 @@ package struct RankPart {
         package var trust: Trust
         /// When its work was cut short, or else ended.
         package var cut: WallTime
+        /// Whether its node had asked it to end.
+        package var wasStopped = false
         /// When the folder last changed, logs aside.
         package var changed: WallTime
         /// What it may have left half-written.
@@ -96,6 +98,7 @@ extension RankPart.Notes: WireCodable {
         end.changed.encode(into: &writer)
         writer.bool(end.doubtfulFile != nil)
         if let file = end.doubtfulFile { writer.blob(file.bytes) }
+        if end.wasStopped { writer.bool(true) }
     }
 
     /// Reads all properties, within their bounds; what a later release appends is skipped.
@@ -110,5 +113,6 @@ extension RankPart.Notes: WireCodable {
         end = RankPart.End(
             trust, cut: try WallTime(from: &reader), changed: try WallTime(from: &reader),
             doubtfulFile: try reader.bool() ? try TreePath(from: &reader) : nil)
+        if reader.remaining > 0 { end?.wasStopped = try reader.byte() == 1 }
     }
 }

@@ -76,6 +76,17 @@ struct RoundMoves {
         }?.move
     }
 
+    /// Where versions of a rank's file would be that other ranks' renames took before the last one did.
+    func earlierPlaces(of path: TreePath, of rank: Int) -> [TreePath] {
+        let foreign = shared.filter { !$0.ranks.contains(rank) }.map(\.move)
+        let renames = foreign.indices.filter {
+            foreign[$0].destination != nil && foreign[$0].source.contains(path)
+        }
+        return renames.dropLast().compactMap { first in
+            foreign[first...].reduce(Optional(path)) { $0.flatMap($1.place) }
+        }
+    }
+
     /// Follows a rank's file through the other ranks' moves; without a time it was there before all.
     func fate(of path: TreePath, of rank: Int, written time: Int64?) -> Fate {
         let foreign = shared.filter { !$0.ranks.contains(rank) }

@@ -43,6 +43,8 @@ package struct SharedFolder {
     package private(set) var writers: Set<Int> = []
     /// A path to which ranks have written different content.
     package private(set) var conflict: TreePath?
+    /// A renamed folder that lacks a rank's files, because that rank has written them again since.
+    package private(set) var incomplete: TreePath?
     /// Why the folder must not count as a checkpoint.
     package private(set) var obstacle: Obstacle?
 
@@ -134,6 +136,12 @@ package struct SharedFolder {
             obstacle = .movedIn(move.source, writer: rank)
         }
         listing.items = listing.items.filter { belongs($0.key) }
+        for change in written where change.content != nil && incomplete == nil {
+            incomplete =
+                moves.earlierPlaces(of: change.item.entry.path, of: change.rank).first {
+                    listing.items[$0] == nil && listing.items[$0.parent] != nil
+                }?.parent
+        }
         for (rank, destination, paths) in unseen
         where listing.items.contains(where: {
             $0.value.entry.kind == .folder && !paths.contains($0.key)

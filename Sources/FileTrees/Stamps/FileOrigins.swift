@@ -44,6 +44,21 @@ package final class FileOrigins {
         return first
     }
 
+    /// Whether there is a record of what was sent.
+    package var knowsUpload: Bool {
+        upload.flatMap { OpenFile.workingDirectory.status(of: FileName($0.path)) } != nil
+    }
+
+    /// The root, and the folders from which files were sent.
+    var sentFolders: Set<TreePath> {
+        var folders: Set<TreePath> = [.root]
+        forEachSent { stamp in
+            var path = stamp.path.parent
+            while folders.insert(path).inserted { path = path.parent }
+        }
+        return folders
+    }
+
     func wasSent(_ status: FileStatus) -> Bool { sent.contains(status.fingerprint) }
 
     /// Whether a download wrote the file; with an author, one of that author's files.

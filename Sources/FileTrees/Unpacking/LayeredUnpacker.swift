@@ -28,6 +28,7 @@ package final class LayeredUnpacker {
     ///   - path: The part to take, which keeps its place; if it is a link, its target comes too.
     ///   - exclusions: Files and links to leave out.
     ///   - omitted: Folders to leave out without counting them, since another tree brings them.
+    ///   - defers: Whether a file or link of the part is left to `fill`.
     ///   - suffix: Is added to the name of an entry that differs from the one in its place. Without
     ///     a suffix, such an entry is left out.
     ///   - source: Has the tree's blobs.
@@ -37,7 +38,8 @@ package final class LayeredUnpacker {
     @discardableResult
     package func add(
         _ manifest: TreeManifest, below path: TreePath = .root,
-        except exclusions: Set<TreePath> = [], omitting omitted: [TreePath] = [], suffix: String?,
+        except exclusions: Set<TreePath> = [], omitting omitted: [TreePath] = [],
+        deferring defers: (TreePath) -> Bool = { _ in false }, suffix: String?,
         from source: some BlobSource, admit: (TreeProgress) throws -> Void = { _ in }
     ) throws -> Bool {
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
@@ -64,6 +66,7 @@ package final class LayeredUnpacker {
                 path.isRoot
                     || part.decision(on: entry.path, isFolder: entry.kind == .folder) != .skip
             else { return false }
+            if entry.kind != .folder, defers(entry.path) { return false }
             guard exclusions.contains(entry.path) else { return true }
             excluded.add(entry.path)
             return false
@@ -75,6 +78,9 @@ package final class LayeredUnpacker {
         try writer.finish()
         return true
     }
+
+    /// Whether a tree has brought something at a path.
+    package func has(_ path: TreePath) -> Bool { MergeHistory.exists(path, in: folder) }
 
     /// Writes the baseline of all that is in the folder, if the options ask for one.
     package func finish() throws {
@@ -89,6 +95,28 @@ package final class LayeredUnpacker {
         try baseline.commit()
         // From the next tick on, any edit gives a file another ctime than the baseline has.
         FileClock.waitUntilPassed(latestChangeNanoseconds)
+    }
+
+    /// Unpacks those of some files of a tree whose paths are free, after `add` has left them out.
+    package func fill(
+        with files: Set<TreePath>, of manifest: TreeManifest, from source: some BlobSource
+    ) throws {
+        var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
+        var wanted: Set<TreePath> = []
+        for var path in files where !has(path) {
+            while !path.isRoot, wanted.insert(path).inserted { path = path.parent }
+        }
+        guard !wanted.isEmpty else { return }
+        var reader = TreeReader(manifest, source: source)
+        let writer = try LayerWriter(folder: folder, owner: options.owner, suffix: nil) { _ in }
+        try reader.read { entry in
+            wanted.contains(entry.path)
+        } body: { piece in
+            try meter.add(piece)
+            try writer.write(piece)
+            return true
+        }
+        try writer.finish()
     }
 
     private func size(

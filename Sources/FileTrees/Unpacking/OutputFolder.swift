@@ -30,6 +30,14 @@ struct OutputFolder {
         return OutputFolder(file: file, path: .root, localPath: path)
     }
 
+    /// Opens the folder that has a path below a destination; follows no link on the way.
+    static func parent(of path: TreePath, in folder: String) -> OutputFolder? {
+        path.parent.names.map(Array.init).reduce(try? destination(folder)) { outer, name in
+            guard let outer, let file = outer.file.enterFolder(FileName(name)) else { return nil }
+            return OutputFolder(file: file, path: .root, localPath: outer.localPath(of: name))
+        }
+    }
+
     func localPath(of name: [UInt8]) -> String {
         localPath + (localPath.utf8.last == .slash ? "" : "/")
             + String(decoding: name, as: UTF8.self)

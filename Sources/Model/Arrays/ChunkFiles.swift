@@ -2,6 +2,8 @@
 package struct OutputPart: Hashable, Sendable {
     /// The tree.
     package var tree: BlobDigest
+    /// The `AttemptOutputs.marks` that go with it.
+    package var marks: BlobDigest?
     /// The first member of the chunk that left it; `nil` for a task.
     package var firstIndex: UInt32?
     /// The trees of the chunks that ran this chunk's failed members again.
@@ -10,8 +12,11 @@ package struct OutputPart: Hashable, Sendable {
     package var replacedBy: [BlobDigest]
 
     /// Describes a part.
-    package init(tree: BlobDigest, firstIndex: UInt32? = nil, replacedBy: [BlobDigest] = []) {
-        self.tree = tree
+    package init(
+        tree: BlobDigest, marks: BlobDigest? = nil, firstIndex: UInt32? = nil,
+        replacedBy: [BlobDigest] = []
+    ) {
+        (self.tree, self.marks) = (tree, marks)
         self.firstIndex = firstIndex
         self.replacedBy = replacedBy
     }
@@ -20,12 +25,15 @@ package struct OutputPart: Hashable, Sendable {
 /// The files that an ended chunk has left.
 package struct ChunkFiles: Sendable {
     private let tree: BlobDigest
+    private let marks: BlobDigest?
     private let indices: MemberIndices
     private let failed: MemberIndices
 
     /// Describes a chunk, of whose members those in `failed` are not complete.
-    package init(tree: BlobDigest, indices: MemberIndices, failed: MemberIndices) {
-        self.tree = tree
+    package init(
+        tree: BlobDigest, marks: BlobDigest? = nil, indices: MemberIndices, failed: MemberIndices
+    ) {
+        (self.tree, self.marks) = (tree, marks)
         self.indices = indices
         self.failed = failed
     }
@@ -42,7 +50,8 @@ package struct ChunkFiles: Sendable {
                 }
             }
             for index in chunk.failed { failures[index, default: []].append(parts.count) }
-            parts.append(OutputPart(tree: chunk.tree, firstIndex: chunk.indices.first))
+            parts.append(
+                OutputPart(tree: chunk.tree, marks: chunk.marks, firstIndex: chunk.indices.first))
         }
         return parts
     }

@@ -5,6 +5,8 @@
 package struct AttemptOutputs: Hashable, Sendable {
     /// What was kept of `/work`; `nil` when there was nothing to keep.
     package var files: FileTree?
+    /// Names the inputs that were deleted, and those among `files` that are unchanged; `nil` if none are.
+    package var marks: FileTree?
     /// The attempt's whole log; `nil` when it is empty or could not be stored.
     package var log: FileTree?
     /// Why the files could not be stored.
@@ -19,6 +21,8 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var overwritten: String?
     /// Says which inputs were renamed, replaced or missing when parents' outputs were unpacked.
     package var inputNotice: String?
+    /// At most one of each cause.
+    package var remarks: [OutputRemark] = []
     /// The last checkpoint that the attempt took, or else the one that it began with.
     package var checkpoint: Checkpoint?
 
@@ -33,5 +37,5 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var isEmpty: Bool { self == AttemptOutputs() }
 
     /// The stored trees.
-    package var trees: [FileTree] { [files, log, checkpoint?.tree].compactMap { $0 } }
+    package var trees: [FileTree] { [files, marks, log, checkpoint?.tree].compactMap { $0 } }
 }

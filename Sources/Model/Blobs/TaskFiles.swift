@@ -53,8 +53,11 @@ package struct ImportedFiles: Hashable, Sendable {
         self.path = path
     }
 
-    /// The trees of all parts, and of the checkpoint.
-    package var trees: [BlobDigest] { parts.map(\.tree) + (checkpoint.map { [$0.tree] } ?? []) }
+    /// The trees of all parts with their marks, and that of the checkpoint.
+    package var trees: [BlobDigest] {
+        parts.map(\.tree) + Set(parts.compactMap(\.marks)).sorted()
+            + (checkpoint.map { [$0.tree] } ?? [])
+    }
 }
 
 extension TaskFiles: WireCodable {

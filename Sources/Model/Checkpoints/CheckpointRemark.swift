@@ -6,6 +6,8 @@ package struct CheckpointRemark: Hashable, Sendable {
         case ranksDiffer = "ranks_differ"
         /// A rank ran under an older release, so its files are missing.
         case rankZeroOnly = "rank_zero_only"
+        /// A folder lacks other ranks' files, which they overwrote before a round had read them.
+        case folderIncomplete = "folder_incomplete"
         /// A desk was stored with its named folders as they were in the checkpoint before.
         case folderKept = "folder_kept"
     }
@@ -30,6 +32,9 @@ package struct CheckpointRemark: Hashable, Sendable {
         case .rankZeroOnly:
             "the checkpoint has only the files of rank 0, because the attempt began under an older "
                 + "release on \(detail); upgrade all nodes"
+        case .folderIncomplete:
+            "\(detail) lacks the other ranks' files, which they overwrote with their next save; give "
+                + "each save's temporary folder a name of its own, such as tmp-5"
         case .folderKept:
             "the last changes in the folder of --checkpoint were not stored: \(detail)"
         }

@@ -106,6 +106,9 @@ package enum ContainerEvent: Hashable, Sendable {
     /// The runner killed it to protect the other tasks, which could not wait for the core; comes
     /// before its end.
     case killed(because: EndCause)
+    /// Its program had exited by itself when the stop came, which ended only the wait for the processes
+    /// that it left behind; comes before its end.
+    case exitedBeforeStop
     /// The program has ended, and no process of the container is left.
     case exited(ExitStatus)
     /// The container could not be made or started, and nothing of it runs.

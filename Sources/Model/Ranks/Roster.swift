@@ -1,6 +1,7 @@
 /// What rank 0 tells the other ranks about one attempt; a field of the task's record.
 ///
-/// Only rank 0 writes it. A later attempt's roster replaces an earlier one's, and so does a later stage.
+/// Only rank 0 writes it, but any rank may move it to `stopping`. A later attempt's roster replaces an
+/// earlier one's, and so does a later stage.
 package struct Roster: Hashable, Sendable {
     /// How far the attempt has come.
     package enum Stage: UInt8, Hashable, Sendable {

@@ -31,6 +31,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         var fields: [UInt8] = []
         func add(_ field: String) { fields += [0] + field.utf8 }
         if let files = outputs.files { add("f" + Self.field(files)) }
+        if let marks = outputs.marks { add("d" + Self.field(marks)) }
         if let log = outputs.log { add("l" + Self.field(log)) }
         if let checkpoint = outputs.checkpoint { add("c" + Self.field(checkpoint)) }
         if let start { add("b" + Self.field(start)) }
@@ -41,10 +42,20 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         if let members = outputs.failedMembers { add("m" + members.text) }
         if let error = outputs.failure { add("e" + Self.plain(error, Self.failureSizeBytesMax)) }
         let head = Self.plain(text, Self.sizeBytesMax - fields.count).utf8
-        for case (let key, let remark?) in [("o", outputs.overwritten), ("n", outputs.inputNotice)]
+        // Each remark keeps room for its cause: a NUL and two letters.
+        let remarks = outputs.remarks.prefix(
+            max(Self.sizeBytesMax - head.count - fields.count, 0) / 3)
+        var reserved = 3 * remarks.count
+        func room() -> Int { Self.sizeBytesMax - head.count - fields.count - reserved }
+        for case (let key, let notice?) in [("o", outputs.overwritten), ("n", outputs.inputNotice)]
         {
-            let kept = Self.plain(remark, Self.sizeBytesMax - head.count - fields.count - 2)
+            let kept = Self.plain(notice, room() - 2)
             if !kept.isEmpty { add(key + kept) }
+        }
+        for remark in remarks {
+            let fits = remark.detail.utf8.count <= room()
+            add("x\(remark.cause.letter)" + (fits ? Self.plain(remark.detail, room()) : ""))
+            reserved -= 3
         }
         bytes = Array(head) + fields
     }
@@ -62,6 +73,8 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
             let content = String(decoding: field.dropFirst(), as: UTF8.self)
             switch field.first {
             case UInt8(ascii: "f"): outputs.files = Self.tree(content)
+            case UInt8(ascii: "d"): outputs.marks = Self.tree(content)
+            case UInt8(ascii: "x"): outputs.remarks += Self.remark(field.dropFirst())
             case UInt8(ascii: "l"): outputs.log = Self.tree(content)
             case UInt8(ascii: "c"): outputs.checkpoint = Self.checkpoint(content)
             case UInt8(ascii: "u"): outputs.isLogUnstored = true
@@ -128,6 +141,12 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         return Checkpoint(
             token: FencingToken(generation: generation, index: index), sequence: sequence,
             tree: tree, time: WallTime(milliseconds: time))
+    }
+
+    private static func remark(_ field: ArraySlice<UInt8>) -> [OutputRemark] {
+        OutputRemark.Cause.allCases.filter { $0.letter.asciiValue == field.first }.map {
+            OutputRemark($0, detail: String(decoding: field.dropFirst(), as: UTF8.self))
+        }
     }
 
     private static func field(_ tree: FileTree) -> String {

@@ -38,6 +38,10 @@ package struct TaskSpec: Hashable, Sendable {
     package var labels: [String] = []
     /// What the task finds in `/work`; `nil` when it has no such folder.
     package var files: TaskFiles?
+    /// The paths of the submitter's folder that was sent as `/work`; they lead there in the container.
+    package var localPaths: [String] = []
+    /// Whether the inputs that the task deletes are removed from the submitter's folder too.
+    package var deletesLocally = false
     /// The installed folders that travel with it; a task that has them also has `files`.
     package var software: TaskSoftware?
     /// What its large trees hold; the submitting node sets them, and they only affect where it runs.
@@ -107,10 +111,14 @@ package struct TaskSpec: Hashable, Sendable {
         .value(92, \.checkpoint, .checkpoint(isSingleFolder: false)) {
             $0?.isSingleFolder != false
         },
+        .list(93, \.localPaths, of: .text(max: TaskFiles.pathSizeBytesMax), max: localPathsMax),
+        .flag(94, \.deletesLocally),
     ]
 
     /// The longest name of a submitter, in bytes.
     package static let submitterSizeBytesMax = 256
+    /// How many `localPaths` a task may have.
+    package static let localPathsMax = 4
     /// The priorities that a task may have; the default is 0.
     package static let priorities: ClosedRange<Int32> = -1_000...1_000
 

@@ -33,7 +33,8 @@ extension BundleWriter {
         }
         mounts += stacks.dropFirst(plan.software.extended.count)
         for (index, file) in plan.ownFiles.enumerated() {
-            let options = ["bind", "ro", "nosuid", "nodev"]
+            let access = file.target == LeftoverNotes.target ? "rw" : "ro"
+            let options = ["bind", access, "nosuid", "nodev"]
             mounts.append(mount(file.target, "bind", paths.ownFile(index), options))
         }
         return mounts

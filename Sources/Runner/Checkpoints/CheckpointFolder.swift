@@ -193,6 +193,11 @@ struct CheckpointFolder: Sendable {
         try? Files.write(text: "\(tree)\(isRefusal ? "" : " \(Self.mergedWord)")", to: rollbackFile)
     }
 
+    /// The folders that a rollback has replaced as a whole.
+    var rolledBackPaths: [TreePath] { Files.exists(rolledBackMark) ? scope.wholePaths : [] }
+
+    private var rolledBackMark: String { "\(records)/rolled-back" }
+
     /// Performs the rollback that was planned, if this node still has that checkpoint.
     func rollBack(from blobs: BlobStore) throws {
         guard let words = Files.text(rollbackFile)?.split(separator: " ").map(String.init),
@@ -200,6 +205,7 @@ struct CheckpointFolder: Sendable {
             let part = words.last == Self.mergedWord ? scope : scope.refusedPart,
             let hold = try? blobs.reader(of: tree)
         else { return }
+        try Files.write([], to: rolledBackMark)
         try CheckpointUnpacker(part, into: work).unpack(tree, from: blobs)
         withExtendedLifetime(hold) { Files.remove(rollbackFile) }
     }

@@ -11,6 +11,8 @@ struct FolderEnd {
     let isTrusted: Bool
     /// When its work was cut short: by the stop, a worker's death or its end; `nil` if unknown.
     let cut: WallTime?
+    /// Whether the node had asked it to end.
+    let wasStopped: Bool
     /// What it may have been writing then; `nil` when the folder is whole.
     let doubtfulFile: TreePath?
 
@@ -22,6 +24,7 @@ struct FolderEnd {
         survey = try growing.survey(settingAside: open.logs)
         let changed = survey.latestChangeTime
         let stop = folder.stopTime ?? Files.written(paths.endCauseFile)
+        wasStopped = stop != nil
         let exit = Files.written(paths.exitFile)
         let isExitTrusted =
             switch occasion {
@@ -29,13 +32,22 @@ struct FolderEnd {
             case .failed: workers == nil && (stop == nil || open.unfinished == nil)
             case .killed: false
             }
-        isTrusted = isExitTrusted || workers?.vouches(forChangeAt: changed) == true
+        // A script that exits on the stop signal cannot vouch for a child that was still writing.
+        let top = "\(folder.mountPoint)/".utf8
+        let abandoned = (stop == nil ? [] : LeftoverNotes(of: paths).openFiles)
+            .compactMap {
+                $0.starts(with: top) ? TreePath(valid: Array($0.dropFirst(top.count))) : nil
+            }
+            .first { folder.contains($0) && !open.logs.contains($0) }
+        isTrusted =
+            isExitTrusted && abandoned == nil || workers?.vouches(forChangeAt: changed) == true
         let losses = [workers?.firstLoss(affecting: changed), workers?.unseenLoss]
         cut = (losses + [stop ?? exit]).compactMap { $0 }.min()
         // A launcher outlives its workers by seconds, in which the folder is quiet anyway.
         let quietEnd = workers == nil ? exit : cut
         doubtfulFile =
-            isTrusted ? nil : Self.interruptedFile(survey, open, cut: cut, quietEnd: quietEnd)
+            isTrusted
+            ? nil : abandoned ?? Self.interruptedFile(survey, open, cut: cut, quietEnd: quietEnd)
     }
 
     private static func interruptedFile(

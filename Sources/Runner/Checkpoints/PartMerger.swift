@@ -39,7 +39,9 @@ struct PartMerger {
                 ends.add(part.notes.end, of: rank, hasWritten: shared.writers.contains(rank))
             }
             shared.finish { folder.contains($0) || folder.paths.contains(where: $0.contains) }
-            let remark = remark ?? shared.conflict.map { CheckpointRemark(.ranksDiffer, of: $0) }
+            let remark =
+                remark ?? shared.incomplete.map { CheckpointRemark(.folderIncomplete, of: $0) }
+                ?? shared.conflict.map { CheckpointRemark(.ranksDiffer, of: $0) }
             return try store(shared, ends.doubt, remark, request)
         } catch {
             return .notStored(CheckpointFailure(error, in: folder.work))
@@ -100,8 +102,9 @@ extension CheckpointFailure {
         case .overtaken(let path, let writer, let renamer):
             self.init(
                 .busy,
-                detail: "by the nodes' clocks, rank \(writer) wrote "
-                    + "\(FileTreeError.quoted("\(path)")) after rank \(renamer) had renamed its folder"
+                detail: "rank \(writer) wrote \(FileTreeError.quoted("\(path)")) again after rank "
+                    + "\(renamer) had renamed its folder; give each save's temporary folder a "
+                    + "name of its own"
             )
         case .movedIn(let path, let writer):
             let name = FileTreeError.quoted("\(path)")

@@ -99,5 +99,6 @@ extension RankPart.End {
             !end.isTrusted ? .none : occasion == .failed ? .failure : .success,
             cut: end.cut ?? WallTime(milliseconds: 0),
             changed: WallTime(milliseconds: changed / 1_000_000), doubtfulFile: end.doubtfulFile)
+        wasStopped = end.wasStopped
     }
 }

@@ -38,9 +38,11 @@ struct RoundEnds {
             return Self.interrupted("\(FileTreeError.quoted("\(file)")) on rank \(rank.number)")
         }
         let killed = ranks.filter { $0.end.trust == .none }
-        guard let first = killed.min(by: { $0.end.cut < $1.end.cut }) else { return nil }
         // Where one rank saves for all, the others may die meanwhile.
         let areBystanders = !killed.contains(where: \.hasWritten)
+        // Otherwise a save that one rank began on its stop signal lacks the share of one that died later.
+        let cutShort = killed + (areBystanders ? [] : ranks.filter(\.end.wasStopped))
+        guard let first = cutShort.min(by: { $0.end.cut < $1.end.cut }) else { return nil }
         let late = ranks.first { rank in
             let isOwnEnd = rank.end.trust == .success || rank.end.cut <= first.end.cut
             return rank.hasWritten && !(areBystanders && isOwnEnd)

@@ -16,6 +16,9 @@ struct ChunkResults {
         return failed.isEmpty ? nil : MemberBitmap(failed)
     }
 
+    /// How many members of an ended chunk have failed for lack of memory; blocks.
+    func outOfMemoryCount() -> Int { endOfLog()?.ends.count { $0?.cause == .outOfMemory } ?? 0 }
+
     /// Names the files among an ended chunk's outputs that its members overwrote; blocks.
     func overwrittenFiles(among outputs: FileTree?, in blobs: BlobStore) -> String? {
         guard let outputs, let log = endOfLog(), !log.overwritten.isEmpty else { return nil }

@@ -30,11 +30,15 @@ extension ContainerPlan {
         plan.spec.command = [Self.chunkProgramTarget, Self.memberFileTarget] + spec.command
         plan.spec.environment = BundleWriter.merge(
             spec.environment, ["MAGPIE_ARRAY_ID=\(chunk.array)"])
-        // The limit on processes is each member's, and `magpie-chunk` runs beside it.
-        if chunk.hasSeveralMembers, spec.pidsMax < Self.pidsMaxOfKernel { plan.spec.pidsMax += 1 }
+        if chunk.hasSeveralMembers { plan.allowOwnProcess() }
         plan.mountOwn(program, at: Self.chunkProgramTarget)
         plan.mountOwn(memberFile, at: Self.memberFileTarget)
         return plan
+    }
+
+    /// The limit on processes is the program's or each member's, and `magpie-chunk` runs beside it.
+    mutating func allowOwnProcess() {
+        if spec.pidsMax < Self.pidsMaxOfKernel { spec.pidsMax += 1 }
     }
 
     /// `PID_MAX_LIMIT`, above which a cgroup takes no limit.

@@ -19,9 +19,10 @@ struct ContainerExits {
 
     /// Reads the exit file; `nil` when there is none.
     func collect(_ paths: ContainerPaths, _ made: ContainerLife.Made) -> ContainerEvent? {
-        guard let code = paths.exitCode else { return nil }
-        // What the program started in the background ends with it.
+        guard let noted = paths.exitCode else { return nil }
+        // What is still left of the processes that the program started ends now.
         processes.endAll(paths)
+        let code = paths.exitCode ?? noted
         closeLog(paths)
         let verdict = settleVerdict(on: paths, code: code)
         let isOutOfMemory =
@@ -33,6 +34,7 @@ struct ContainerExits {
             }
             tell.yield((paths.id, .used(usage)))
         }
+        if paths.hasExitedBeforeStop { tell.yield((paths.id, .exitedBeforeStop)) }
         if let verdict { tell.yield((paths.id, .killed(because: verdict.cause))) }
         if let time = Files.written(paths.exitFile) { tell.yield((paths.id, .stopped(at: time))) }
         if code == 137, !isOutOfMemory, verdict == nil, guardian.hasLost(made.guardLife) {

@@ -32,7 +32,8 @@ struct ContainerLauncher {
     ) throws(RunnerError) -> (sandbox: Sandbox, life: Guard.Life?, lossCount: Int) {
         let isLeaseBound = spec.onPartition == .rerun
         let (sandbox, life, lossCount) = try guardian.open(
-            isLeaseBound: isLeaseBound, hasUsers: spec.options.hasUserNamespace)
+            isLeaseBound: isLeaseBound, hasUsers: spec.options.hasUserNamespace,
+            pids: FirstProcessID(of: paths.id.task, chunk: spec.chunk))
         do {
             try Files.write(text: "\(sandbox) \(isLeaseBound ? 1 : 0)", to: paths.sandboxFile)
         } catch {

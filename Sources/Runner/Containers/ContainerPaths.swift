@@ -56,6 +56,12 @@ struct ContainerPaths: Sendable {
     var startGate: String { "\(runtime)/exec.fifo" }
     /// Where a later daemon puts that pipe, so that nobody lets the program go any more.
     var closedGate: String { "\(runtime)/exec.closed" }
+    /// Exists if the program runs under `magpie-chunk --parent`.
+    var parentMark: String { "\(bundle)/parent" }
+    /// Exists if `/work` is the submitter's folder, as with `--here`.
+    var hereMark: String { "\(bundle)/here" }
+    /// The exit code of a program whose exit a stop holds back.
+    var heldExitFile: String { "\(bundle)/held-exit" }
     var failureMark: String { "\(bundle)/failure" }
     /// Says why the node was about to end the container, if it was: an `EndCause`.
     var endCauseFile: String { "\(bundle)/end-cause" }
@@ -79,7 +85,17 @@ struct ContainerPaths: Sendable {
     var stopSignalFile: String { "\(bundle)/stop-signal" }
 
     /// Why the node was about to end the container, if it was.
-    var endCause: EndCause? { Files.text(endCauseFile).flatMap { EndCause(text: $0) } }
+    var endCause: EndCause? {
+        guard let cause = Files.text(endCauseFile).flatMap({ EndCause(text: $0) }) else {
+            return nil
+        }
+        return cause != .forfeited && hasExitedBeforeStop ? nil : cause
+    }
+
+    /// Whether a stop has ended only the wait for the processes that the program had left behind.
+    var hasExitedBeforeStop: Bool {
+        Files.exists(endCauseFile) && LeftoverNotes(of: self).hasExitedBeforeStop
+    }
 
     /// Keeps why the node ends the container; a program that has ended did so by itself.
     func note(_ cause: EndCause) {
@@ -98,7 +114,11 @@ struct ContainerPaths: Sendable {
     }
 
     /// The code that the monitor has noted, once the program has exited.
-    var exitCode: Int32? { Files.number(exitFile) }
+    ///
+    /// A kill during a held exit ends the program's `parent` before that can pass the code on.
+    var exitCode: Int32? {
+        Files.number(exitFile).map { $0 == 128 + SIGKILL ? Files.number(heldExitFile) ?? $0 : $0 }
+    }
 
     /// Whether the program was let go, which it waits for in a container that is made.
     ///
@@ -127,8 +147,21 @@ struct ContainerPaths: Sendable {
         return Sandbox(words[..<2].joined(separator: " "))
     }
 
-    /// The container's program, if it still runs in the container's namespace.
+    /// The container's program, if it still runs in the container's namespace; before its start and
+    /// after its exit, its `parent`.
     var program: pid_t? {
+        guard let parent else { return firstProcess }
+        let child = Files.text("/proc/\(parent)/task/\(parent)/children").flatMap {
+            pid_t($0.prefix(while: \.isNumber))
+        }
+        return child.flatMap { sandbox?.contains($0) == true ? $0 : nil } ?? parent
+    }
+
+    /// The `magpie-chunk` that runs the container's only program, if it has one.
+    var parent: pid_t? { Files.exists(parentMark) ? firstProcess : nil }
+
+    /// The process that the runtime has made.
+    private var firstProcess: pid_t? {
         Files.number(pidFile).flatMap { sandbox?.contains($0) == true ? $0 : nil }
     }
 

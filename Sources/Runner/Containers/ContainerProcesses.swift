@@ -36,8 +36,13 @@ struct ContainerProcesses {
 
     /// What a running container uses and has used; `nil` when it does not run.
     func sample(of paths: ContainerPaths) -> UsageSample? {
-        guard !cgroups.isUsable else { return cgroups.sample(of: paths.group) }
-        let found = all(of: paths).compactMap { ProcessUsage($0) }
+        let parent = paths.parent
+        guard !cgroups.isUsable else {
+            var sample = cgroups.sample(of: paths.group)
+            if parent != nil, sample?.processCount ?? 0 > 1 { sample?.processCount -= 1 }
+            return sample
+        }
+        let found = all(of: paths).filter { $0 != parent }.compactMap { ProcessUsage($0) }
         guard !found.isEmpty else { return nil }
         let memory = found.reduce(0) { $0 &+ $1.memoryBytes }
         let usage = ResourceUsage(
@@ -65,13 +70,25 @@ struct ContainerProcesses {
         return cgroups.outOfMemoryKills(in: paths.group) > 0
     }
 
+    /// How many of a container's processes the kernel has killed for lack of memory.
+    func memoryKillCount(_ paths: ContainerPaths) -> Int {
+        cgroups.isUsable ? Int(clamping: cgroups.outOfMemoryKills(in: paths.group)) : 0
+    }
+
     // MARK: Ending
 
     func signal(_ paths: ContainerPaths, _ signal: Int32) {
         guard let sandbox = paths.sandbox, let process = paths.program else { return }
+        if [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGKILL].contains(signal) { endWait(paths) }
         kill(process, signal)
         // Who was killed is not to stay frozen: in a v1 group the kill would wait for the thaw.
         if signal == SIGKILL { cgroups.endFrozen(paths.group, where: sandbox.contains) }
+    }
+
+    /// Has the container end with its program, without a wait for the processes that are left.
+    func endWait(_ paths: ContainerPaths) {
+        // `magpie-chunk` takes this signal for the order, if it is queued.
+        if let parent = paths.parent { sigqueue(parent, SIGURG, sigval(sival_int: 0)) }
     }
 
     /// Ends all processes of a container, those too that are stopped or frozen: the first

@@ -73,7 +73,7 @@ final class Guard: @unchecked Sendable {
     ///
     /// - Throws: `RunnerError` when the lease is over, or there is no guard to be had.
     func open(
-        isLeaseBound: Bool, hasUsers: Bool = false
+        isLeaseBound: Bool, hasUsers: Bool = false, pids: FirstProcessID? = nil
     ) throws(RunnerError) -> (sandbox: Sandbox, life: Life, lossCount: Int) {
         lock.lock()
         defer { lock.unlock() }
@@ -85,8 +85,8 @@ final class Guard: @unchecked Sendable {
             }
             try armAsWanted()
         }
-        let words = try request("open \(isLeaseBound ? 1 : 0) \(hasUsers ? 1 : 0)").split(
-            separator: " ")
+        let settings = "\(isLeaseBound ? 1 : 0) \(hasUsers ? 1 : 0) \(pids?.fraction ?? 0)"
+        let words = try request("open \(settings)").split(separator: " ")
         guard words.count == 3, words[0] == "opened", let process = pid_t(words[1]),
             let namespace = UInt64(words[2])
         else {

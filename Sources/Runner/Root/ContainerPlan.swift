@@ -20,7 +20,7 @@ struct ContainerPlan {
     private var inputs: Overlay?
     /// The task's installed folders, once they are unpacked.
     private(set) var software: SoftwareMounts
-    /// Files of the node that are mounted read-only, after everything else.
+    /// Files of the node that are mounted after everything else; read-only, but for `LeftoverNotes`.
     private(set) var ownFiles: [(source: String, target: String)] = []
 
     /// The host name that the task sees.
@@ -92,7 +92,7 @@ struct ContainerPlan {
     /// Mounts a file or folder of the node, whose path has no links.
     mutating func mountOwn(_ source: String, at target: String) {
         ownFiles.append((source, target))
-        tree.mount(source, at: target, isReadOnly: true)
+        tree.mount(source, at: target, isReadOnly: target != LeftoverNotes.target)
     }
 
     private static func mountWork(

@@ -44,6 +44,25 @@ struct LayerFiles {
         }
         try plan.software.write(
             paths, workTarget: plan.work?.target ?? [], makeDirectory: makeDirectory)
+        if plan.hasNotes { try LeftoverNotes.create(for: paths) }
+        if let work = plan.work { linkLocalPaths(to: work.target) }
+    }
+
+    /// Lets the submitter's paths of the folder lead to `/work`, where the container has room for them.
+    private func linkLocalPaths(to work: [String]) {
+        var tree = plan.tree
+        for local in plan.spec.localPaths {
+            guard let place = tree.resolve(local), let name = place.last,
+                !["proc", "sys", "dev"].contains(place[0]), tree.entry(local) == nil,
+                !tree.mounts.contains(where: {
+                    place.starts(with: $0.target) || $0.target.starts(with: place)
+                }),
+                let parent = place.count == 1
+                    ? upper : try? makeDirectory(Files.path(place.dropLast())),
+                symlink(Files.path(work), "\(parent)/\(name)") == 0
+            else { continue }
+            tree.addLink(at: place, to: Files.path(work))
+        }
     }
 
     private var files: [(name: String, content: [UInt8]?)] {

@@ -46,9 +46,11 @@ struct ContainerWork {
                 if let notice = paths.work.inputNotice { notes.insert(notice, at: 0) }
             }
             if let rank = Rank(plan.spec), rank.hasLauncher {
-                return try stageHelper(of: rank, plan, paths)
+                plan = try stageHelper(of: rank, plan, paths)
+            } else if let chunk {
+                plan = try stageMembers(of: chunk, plan, paths)
             }
-            return try chunk.map { try stageMembers(of: $0, plan, paths) } ?? plan
+            return try stageParent(plan, paths)
         } catch let failure as WorkInputs.Failure {
             switch failure {
             case .task(let message): throw EarlyEnd(.failed(ContainerFailure(message)))
@@ -59,7 +61,8 @@ struct ContainerWork {
     }
 
     /// Stores an ended container's files, and reads its members' results; blocks.
-    func store(_ files: TaskFiles?, _ paths: ContainerPaths) -> AttemptOutputs {
+    func store(_ files: TaskFiles?, _ paths: ContainerPaths, memoryKillCount: Int) -> AttemptOutputs
+    {
         let results = ChunkResults(paths: paths)
         var stored = AttemptOutputs()
         if let files, Files.exists(paths.workPin), paths.wasStarted {
@@ -68,6 +71,8 @@ struct ContainerWork {
             stored.inputNotice = paths.work.inputNotice
         }
         stored.failedMembers = results.failedMembers()
+        stored.remarks = OutputRemarks(paths: paths)
+            .all(beside: stored.remarks, memoryKillCount: memoryKillCount)
         return stored
     }
 
@@ -116,6 +121,7 @@ struct ContainerWork {
         let plan = try plan.mountingWork(paths.work, for: plan.spec, softwareLayers: software)
         try bundles.checkProgram(plan)
         try paths.work.finish(plan)
+        if !plan.spec.localPaths.isEmpty { try Files.write([], to: paths.hereMark) }
         return plan
     }
 
@@ -128,6 +134,20 @@ struct ContainerWork {
                 rank, plan, program: chunks.usableProgram(for: plan),
                 stopSignal: paths.stopSignal(chosen: plan.spec.options.stopSignal))
         }
+    }
+
+    /// Lets a container outlast its program; on a node without `magpie-chunk` it ends with it.
+    private func stageParent(_ plan: ContainerPlan, _ paths: ContainerPaths) throws -> ContainerPlan
+    {
+        var plan = plan
+        if plan.needsParent, let program = try? chunks.usableProgram(for: plan) {
+            try Files.write([], to: paths.parentMark)
+            plan = plan.underParent(program)
+        } else if plan.spec.chunk?.hasSeveralMembers != true {
+            return plan
+        }
+        plan.mountOwn(LeftoverNotes.source(of: paths), at: LeftoverNotes.target)
+        return plan
     }
 
     /// Has a container run a chunk's members.

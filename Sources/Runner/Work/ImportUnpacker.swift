@@ -10,6 +10,16 @@ struct ImportUnpacker {
     /// What ignore rules have kept out of a parent's checkpoint.
     private var ignored: String?
 
+    /// The parents' unchanged uploads, which take only the paths that no result has.
+    private var unchanged: [(tree: BlobDigest, files: Set<TreePath>)] = []
+    /// The paths among them; the chunks of an array mostly have the same ones.
+    private var deferred: Set<TreePath> = []
+    /// The journals and indexes that a parent deleted when it changed their file.
+    private var outdated: Set<TreePath> = []
+    /// Those of them that another parent or the task's own upload has.
+    private var leftOut: Set<TreePath> = []
+    private var latestMarks: (tree: BlobDigest, marks: OutputMarks)?
+
     /// How much of a task's ID names it, as in the client's tables.
     private static let shortIDLength = 12
 
@@ -19,8 +29,33 @@ struct ImportUnpacker {
     }
 
     /// Unpacks parents' outputs; a file whose name a later parent has taken goes beside the other.
-    mutating func add(_ imports: [ImportedFiles], admit: (TreeProgress) throws -> Void) throws {
+    ///
+    /// - Parameters:
+    ///   - imports: The outputs.
+    ///   - inputs: The task's own upload, which outranks the parents' unchanged ones.
+    ///   - admit: May refuse a part by its size.
+    /// - Returns: Whether all of that upload may lie below the folder; if not, use `add(inputs:)`.
+    /// - Throws: If a tree cannot be read or written, or lacks the path that is wanted.
+    @discardableResult
+    mutating func add(
+        _ imports: [ImportedFiles], above inputs: BlobDigest?, admit: (TreeProgress) throws -> Void
+    ) throws -> Bool {
         for imported in imports.reversed() { try add(imported, admit: admit) }
+        leftOut.formUnion(outdated.intersection(deferred))
+        var own: Set<TreePath> = []
+        if let inputs, !deferred.isEmpty || !outdated.isEmpty {
+            let reader = try blobs.reader(of: inputs)
+            try TreeManifest(root: inputs, from: reader).forEachEntry(from: reader) {
+                if deferred.contains($0.path) || outdated.contains($0.path) { own.insert($0.path) }
+            }
+        }
+        for (tree, files) in unchanged {
+            let reader = try blobs.reader(of: tree)
+            try layers.fill(
+                with: files.filter { !own.contains($0) && !outdated.contains($0) },
+                of: TreeManifest(root: tree, from: reader), from: reader)
+        }
+        return own.isDisjoint(with: outdated)
     }
 
     private mutating func add(_ imported: ImportedFiles, admit: (TreeProgress) throws -> Void)
@@ -64,7 +99,7 @@ struct ImportUnpacker {
     /// Unpacks the task's own inputs, except for the names that parents have brought.
     ///
     /// The user still has those files, and a stale copy beside a parent's would match `out/*` too.
-    func add(inputs: BlobDigest, admit: (TreeProgress) throws -> Void) throws {
+    mutating func add(inputs: BlobDigest, admit: (TreeProgress) throws -> Void) throws {
         _ = try add(OutputPart(tree: inputs), below: .root, suffix: nil, admit: admit)
     }
 
@@ -80,6 +115,10 @@ struct ImportUnpacker {
             ignored.map { "the parent's checkpoint lacks the ignored \($0)" },
             layers.renamed.text.map { "files had the same name, and were kept as \($0)" },
             Self.clause(displaced: layers.displaced),
+            leftOut.sorted().reduce(into: PathTally()) { $0.add($1) }.text
+                .map {
+                    "left out \($0), which a parent deleted when it changed the file beside it"
+                },
             layers.excluded.text.map { "a retry replaced its failed chunk's \($0)" },
         ]
         return clauses.compactMap { $0 }.joined(separator: "; ")
@@ -96,7 +135,7 @@ struct ImportUnpacker {
         return text.isEmpty ? nil : "--upload-from: \(text)"
     }
 
-    private func add(
+    private mutating func add(
         _ part: OutputPart, below path: TreePath, omitting omitted: [TreePath] = [],
         suffix: String?,
         admit: (TreeProgress) throws -> Void
@@ -107,9 +146,29 @@ struct ImportUnpacker {
         // For a small tree, a second thread costs more than it saves.
         let isLarge = manifest.tree.sizeBytes > LargeJobLimit.smallSizeBytesMax
         let source: any BlobSource = isLarge ? ReadAhead(reader) : reader
-        return try layers.add(
-            manifest, below: path, except: replaced, omitting: omitted, suffix: suffix,
-            from: source, admit: admit)
+        let marks = try marks(of: part)
+        let companions = marks.deleted.filter { $0.mainFile.map(layers.has) == false }
+        var (files, leftOut): (Set<TreePath>, Set<TreePath>) = ([], [])
+        let isFound = try layers.add(
+            manifest, below: path, except: replaced, omitting: omitted,
+            deferring: { [outdated] in
+                if outdated.contains($0) { return leftOut.insert($0).inserted }
+                return marks.unchanged.contains($0) && files.insert($0).inserted
+            }, suffix: suffix, from: source, admit: admit)
+        self.leftOut.formUnion(leftOut)
+        outdated.formUnion(companions.filter { $0.mainFile.map(layers.has) == true })
+        files.subtract(deferred)
+        deferred.formUnion(files)
+        if !files.isEmpty { unchanged.append((part.tree, files)) }
+        return isFound
+    }
+
+    private mutating func marks(of part: OutputPart) throws -> OutputMarks {
+        guard let tree = part.marks else { return OutputMarks() }
+        if let latestMarks, latestMarks.tree == tree { return latestMarks.marks }
+        let marks = try OutputMarks(tree, from: blobs.reader(of: tree))
+        latestMarks = (tree, marks)
+        return marks
     }
 }
 

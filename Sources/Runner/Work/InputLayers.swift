@@ -15,8 +15,8 @@ struct InputLayers {
     private let canStack: Bool
     private let run: (Job) throws -> Void
 
-    /// A tree has a path that an overlay could not rename.
-    private struct LongPath: Error {}
+    /// A tree has a path that an overlay could not rename, or an input must be left out.
+    private struct NeedsCopy: Error {}
 
     init(
         _ trees: UnpackedTrees, _ blobs: BlobStore, for folder: WorkFolder, options: UnpackOptions,
@@ -34,13 +34,13 @@ struct InputLayers {
         do {
             let inputs = try files.inputs.map { try layers(of: $0.digest, isWritable: true) } ?? []
             guard !files.imports.isEmpty else { return (inputs, nil) }
-            let parents = try merged(files.imports)
+            let parents = try merged(files.imports, above: files.inputs?.digest)
             var notices = [Files.text("\(parents)/notice") ?? ""]
             if let own = files.inputs {
                 notices.append(try hidden(own.digest, inputs, by: parents))
             }
             return (["\(parents)/root"] + inputs, ImportUnpacker.notice(notices))
-        } catch is LongPath {
+        } catch is NeedsCopy {
             return nil
         }
     }
@@ -57,7 +57,7 @@ struct InputLayers {
             if canStack {
                 let listing = try TreeListing(
                     of: manifest, from: reader, writingTo: "\(draft)/listing")
-                if isWritable, listing.hasLongPath { throw LongPath() }
+                if isWritable, listing.hasLongPath { throw NeedsCopy() }
                 record.sample = listing.sample
                 for base in try trees.bases(for: record, user: folder) where record.base == nil {
                     let delta = TreeDelta(from: "\(base.folder)/listing", to: "\(draft)/listing")
@@ -73,8 +73,11 @@ struct InputLayers {
     }
 
     /// All parents' outputs are one layer, apart from the task's own inputs.
-    private func merged(_ imports: [ImportedFiles]) throws -> String {
+    private func merged(_ imports: [ImportedFiles], above own: BlobDigest?) throws -> String {
+        // Only marks make the layer depend on them.
+        let inputs = imports.contains { $0.parts.contains { $0.marks != nil } } ? own : nil
         var name = ByteWriter()
+        name.string(inputs?.hex ?? "")
         name.list(imports) { writer, imported in
             imported.parent.encode(into: &writer)
             writer.list([imported.path, imported.overwritten ?? ""]) { $0.string($1) }
@@ -85,6 +88,7 @@ struct InputLayers {
             writer.list(imported.parts) { writer, part in
                 writer.signed(part.firstIndex.map(Int64.init) ?? -1)
                 writer.list([part.tree] + part.replacedBy) { $1.encode(into: &$0) }
+                writer.string(part.marks?.hex ?? "")
             }
         }
         return try layers(named: "imports \(BlobDigest(hashing: name.bytes))") { draft, _ in
@@ -92,11 +96,15 @@ struct InputLayers {
                 let reader = try blobs.reader(of: tree)
                 let manifest = try TreeManifest(root: tree, from: reader)
                 if try TreeListing(of: manifest, from: reader, writingTo: nil).hasLongPath {
-                    throw LongPath()
+                    throw NeedsCopy()
                 }
             }
             var merged = ImportUnpacker(into: "\(draft)/root", options: options, blobs: blobs)
-            try run { admit in try merged.add(imports, admit: admit) }
+            try run { admit in
+                guard try merged.add(imports, above: inputs, admit: admit) else {
+                    throw NeedsCopy()
+                }
+            }
             try Files.write(Array(try merged.finish().utf8), to: "\(draft)/notice")
         }[0]
     }

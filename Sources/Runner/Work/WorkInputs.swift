@@ -150,7 +150,7 @@ final class WorkInputs: Sendable {
                     inputs, from: ReadAhead(reader), into: folder.root, options: options)
             }
             var merged = ImportUnpacker(into: folder.root, options: options, blobs: blobs)
-            try merged.add(files.imports, admit: admit)
+            try merged.add(files.imports, above: files.inputs?.digest, admit: admit)
             if let inputs = files.inputs { try merged.add(inputs: inputs.digest, admit: admit) }
             notice = ImportUnpacker.notice([try merged.finish()])
         }

@@ -70,9 +70,20 @@ final class WorkOutputs: Sendable {
     }
 
     private func store(_ folder: WorkFolder, _ files: TaskFiles) throws -> AttemptOutputs {
-        try CheckpointFolder(in: folder)?.rollBack(from: blobs)
+        let checkpoint = CheckpointFolder(in: folder)
+        try checkpoint?.rollBack(from: blobs)
         let tree = try store(try folder.outputs(of: files), of: folder, unlessEmpty: true)
-        let outputs = AttemptOutputs(files: tree.entryCount == 0 ? nil : tree)
+        var outputs = AttemptOutputs(files: tree.entryCount == 0 ? nil : tree)
+        // The files count more than their marks, without which they come back as from an older node.
+        let found = try? MarkFinder(folder: folder, files: files, blobs: blobs)
+            .find(for: outputs.files, hidden: checkpoint?.rolledBackPaths ?? [])
+        outputs.remarks = found?.1 ?? []
+        if let marks = found?.0, !marks.isEmpty {
+            let writer = blobs.writer(for: .outputs)
+            let tree = try marks.write(into: writer)
+            try writer.commit(tree)
+            outputs.marks = tree
+        }
         folder.record(outputs)
         return outputs
     }
@@ -82,7 +93,7 @@ final class WorkOutputs: Sendable {
         guard let outputs = folder.result else {
             throw RunnerError("the task's files were removed because the node's disk was full")
         }
-        if let tree = outputs.files { try blobs.writer(for: .outputs).commit(tree) }
+        for tree in outputs.trees { try blobs.writer(for: .outputs).commit(tree) }
         return outputs
     }
 

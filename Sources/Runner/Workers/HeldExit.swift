@@ -26,7 +26,11 @@ final class HeldExit: Sendable {
     private let released = DispatchSemaphore(value: 0)
 
     /// Returns when the hold is in place; without a point there is none.
-    init(of process: pid_t, at point: Point?) {
+    ///
+    /// `didExit` gets the exit code.
+    init(
+        of process: pid_t, at point: Point?, didExit: @escaping @Sendable (Int32) -> Void = { _ in }
+    ) {
         self.process = process
         guard let point else { return }
         let isTried = DispatchSemaphore(value: 0)
@@ -36,6 +40,7 @@ final class HeldExit: Sendable {
             isTried.signal()
             guard isTraced else { return }
             let code = magpie_await_traced_exit(process)
+            if code >= 0 { didExit(code) }
             state.withLock { $0 = code < 0 ? .untraced : .exited(code) }
             released.wait()
         }

@@ -20,7 +20,9 @@ struct Launch {
 
     /// Asks `/proc`, and ignores what `client exec` has started; blocks.
     init(in paths: ContainerPaths, _ processes: ContainerProcesses) {
-        let living = processes.all(of: paths).compactMap { ContainerProcess($0) }.filter(\.isAlive)
+        let parent = paths.parent
+        let living = processes.all(of: paths).filter { $0 != parent }
+            .compactMap { ContainerProcess($0) }.filter(\.isAlive)
         let byID = Dictionary(living.map { ($0.id, $0) }) { first, _ in first }
         var children = Dictionary(grouping: living, by: \.parent)
         var pending = living.filter { byID[$0.parent] == nil }

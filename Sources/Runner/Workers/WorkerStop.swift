@@ -28,6 +28,7 @@ struct WorkerStop {
 
     /// Sends the signals, calls `didSignal`, and blocks until launchers and workers have ended.
     mutating func run(didSignal: () -> Void) {
+        processes.endWait(paths)
         // `magpie-chunk` must hear of the stop, and passes it on to its member.
         let launch =
             signal == SIGKILL || paths.memberCount != nil ? nil : Launch(in: paths, processes)
@@ -38,7 +39,12 @@ struct WorkerStop {
         // `magpie-idle` passes the signal on to all processes, so its turn comes last.
         let isIdle = ContainerProcess(program)?.name == RankFolder.Item.idle.rawValue
         let isLauncher = launch.launchers.contains(program)
-        let script = isIdle || isLauncher ? nil : HeldExit(of: program, at: .beforeCleanup)
+        let script =
+            isIdle || isLauncher
+            ? nil
+            : HeldExit(of: program, at: .beforeCleanup) { [paths] in
+                try? Files.write(text: "\($0)", to: paths.heldExitFile)
+            }
         watch?.stopBegan(launch, isProgramLauncher: isLauncher)
         signalNew(in: launch)
         if script != nil { processes.signal(paths, signal) }

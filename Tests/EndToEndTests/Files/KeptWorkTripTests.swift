@@ -38,10 +38,36 @@ struct KeptWorkTripTests {
             exits 1 client cp --attempt 3 film: .; said 'keeps no attempt 3'
             mkdir members; cd members
             exits 0 client run --array 7 $options sh -c "$render" frames
-            said "member 7: .*wrote outside the checkpoint"
+            said "member 7: .*lack what attempt 1 wrote outside the checkpoint: 'frames/1'"
             mkdir ../quiet; cd ../quiet
             exits 0 client run --name quiet $options sh -c "$render" ''
             if said 'outside the checkpoint' || shows quiet ^Notice; then false; fi
+            """#)
+    }
+
+    @Test func `a script that exits on the stop signal does not vouch for its child's save`()
+        async throws
+    {
+        try await run(
+            #"""
+            client run -d --name wrapped --checkpoint ckpt --checkpoint-every 1h sh -c '
+                trap "exit 0" TERM
+                (exec 3>ckpt/n; echo half >&3; echo saving; sleep 600) & wait'
+            await logged wrapped saving; client cancel wrapped; exits 143 client wait wrapped
+            client status wrapped -o json | jq -e '.checkpoint == null and (.set_aside | length) == 1'
+            """#)
+    }
+
+    @Test func `a desk names the file that it was writing, however short the next attempt is`()
+        async throws
+    {
+        try await run(
+            #"""
+            exits 0 client run --name desk --here -p 0:8000 --timeout 5s --restart on-failure:1 sh -c '
+                [ ! -e begun ] || exit 0
+                touch begun; sleep 1; exec 3>>db; echo row >&3; exec sleep 600'
+            [ "$(grep -c "attempt 1 was stopped while it was writing 'db'" "$OWN/errors")" = 1 ]
+            shows desk "^Notice: .*was writing 'db'"
             """#)
     }
 
@@ -120,7 +146,7 @@ struct KeptWorkTripTests {
                 echo whole >ckpt/n; sleep 600 & wait' 2>"$OWN/told" &
             await shows cut '^Newest: .* ago'
             id=$(client status -o name cut); client cancel $id; wait $! || true
-            grep 'aside as [0-9a-f]*: the program was cut short' "$OWN/told"
+            grep 'aside as [0-9a-f]*: it may hold half a save' "$OWN/told"
             holds ckpt/n whole
             eval "$(printed $id 'Set aside:' Copy)"; holds checkpoint-*/ckpt/n half
             resumed=$(eval "$(printed $id 'Set aside:' Resume)")
@@ -143,7 +169,7 @@ struct KeptWorkTripTests {
             holds checkpoint-*/state 1; [ "$(ls -A checkpoint-*)" = state ]
             client kill -s USR1 $id; client wait $id
             [ "$(client cp $id:state -)" = 3 ]
-            if shows $id ^Notice; then false; fi
+            if shows $id '^Notice: .*lack'; then false; fi
             """#)
     }
 

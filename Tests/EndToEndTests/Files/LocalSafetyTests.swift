@@ -15,7 +15,7 @@ struct LocalSafetyTests {
         seq 1000 | cmp - .magpie/replaced/*/runs.csv; holds runs.csv 1001; holds results/new new
         [ -z "$(git status --porcelain | grep magpie)" ]
         exits 0 client run --here sh -c 'echo 1002 >runs.csv; [ ! -e .magpie/replaced ]'
-        [ ! -s "$OWN/errors" ]
+        said "began without runs.csv"; [ "$(wc -l <"$OWN/errors")" = 1 ]
         echo mine >runs.csv
         exits 0 client run --download runs.csv sh -c 'echo 1003 >runs.csv'
         said 'replaced runs.csv'; grep -rqx mine .magpie/replaced

@@ -44,7 +44,7 @@ struct PartIndex: Sendable {
             if let close = part.close {
                 row.cost.lockSizeBytes = close.lockSizeBytes
                 row.isClosed = true
-                row.isKept = ChunkEnd(close.outcome.kind).keepsRow
+                row.isKept = ChunkEnd(close.outcome.kind).keepsRow || part.hasFilesBeforeResume
                 arrays[chunk.array, default: Parts()].unfolded.insert(chunk.number)
                 arrays[chunk.array]?.folded[chunk.number] = nil
             }
@@ -165,4 +165,11 @@ struct PartIndex: Sendable {
 
     /// What the parts take that stay for as long as the array.
     func kept(by array: TaskID) -> PartCost { arrays[array]?.kept ?? PartCost() }
+}
+
+extension TaskRecord {
+    /// Whether an earlier attempt has left files that the last one, which resumed, may not have written again.
+    fileprivate var hasFilesBeforeResume: Bool {
+        !checkpoints.isEmpty && attempts.dropLast().contains { $0.outputs.files != nil }
+    }
 }

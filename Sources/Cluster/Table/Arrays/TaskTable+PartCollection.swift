@@ -3,7 +3,8 @@ import Model
 
 /// Collection of chunks and result pages.
 ///
-/// A complete or stopped chunk goes once its fold is stable. All other parts go with their array.
+/// A complete or stopped chunk goes once its fold is stable. All other parts go with their array, and so
+/// does a member that has resumed from a checkpoint, for the files of its earlier attempts.
 extension TaskTable {
     /// Whether an array was collected with all its parts.
     func isCollected(array: TaskID) -> Bool { isCollected(PartNames(array: array).collectionMark) }

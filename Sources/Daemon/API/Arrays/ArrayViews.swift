@@ -57,7 +57,10 @@ extension OutputsView {
         guard let array = task.spec.array else { return nil }
         var unstored: (first: Int, cause: String, count: Int)?
         var notices: [String] = []
+        var remarks = ChunkRemarks(of: array)
         results.forEach(below: task.state.isTerminal ? .max : ResultPage.chunkCount) { chunk in
+            remarks.add(chunk.outputs.remarks, of: chunk.number)
+            guard task.spec.files != nil else { return }
             if let cause = chunk.outputs.failure {
                 unstored = unstored ?? (chunk.number, cause, 0)
                 unstored?.count += 1
@@ -67,13 +70,14 @@ extension OutputsView {
                 notices.append(notice)
             }
         }
-        guard unstored != nil || !notices.isEmpty else { return nil }
+        guard unstored != nil || !notices.isEmpty || remarks.views != nil else { return nil }
         let error = unstored.map { first, cause, count in
             let indices = array.indices(ofChunks: first...first)
             return "\(cause) (\(indices.count == 1 ? "member" : "members") \(indices)"
                 + (count == 1 ? ")" : ", and \(count - 1) more of the chunks)")
         }
         self.init(error: error, notices: notices.isEmpty ? nil : notices)
+        self.remarks = remarks.views
     }
 }
 

@@ -43,7 +43,7 @@ extension CheckpointView {
         switch folder.cause {
         case .interrupted:
             cause = "interrupted"
-            message = "the program was cut short, and may have been writing"
+            message = "it may hold half a save"
         case .unfetched:
             cause = "unfetched"
             message = "a later attempt could not fetch it, and went on without it"

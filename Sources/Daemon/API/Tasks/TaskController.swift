@@ -93,10 +93,8 @@ struct TaskController: Sendable {
             view.checkpointWarning = CheckpointWarningView(
                 cause: failure.cause.rawValue, message: "member \(index): \(failure.message)")
         }
-        if task.spec.files != nil {
-            let results = try await driver.read { $0.chunkResults(of: task.id) }
-            view.outputs = OutputsView(ofArray: task, results)
-        }
+        let results = try await driver.read { $0.chunkResults(of: task.id) }
+        view.outputs = OutputsView(ofArray: task, results)
         return view.naming(
             failures: try await driver.read { $0.members(of: task.id, in: [.failed, .lost]) })
     }

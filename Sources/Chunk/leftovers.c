@@ -1,0 +1,185 @@
+// The notes are records that each end with a NUL byte; `LeftoverNotes` of the runner reads them.
+//
+//     e        the program had exited when the stop came
+//     wPATH    this file was being written
+//     oPATH    this file was still open for writing when the container was stopped
+#define _GNU_SOURCE
+#include "leftovers.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <unistd.h>
+
+#include "system.h"
+
+// Processes are at work if they are busy for over a tenth of a window.
+enum { window_ms = 200, busy_share = 10 };
+
+// How many open files are noted at a stop.
+enum { open_count_max = 64 };
+
+static const char notes_path[] = "/dev/.magpie-notes";
+
+struct process {
+    pid_t id, parent, session;
+    char state;
+    uint64_t ticks;
+};
+
+static bool read_process(pid_t id, struct process *process) {
+    char path[32], text[512];
+    snprintf(path, sizeof path, "/proc/%d/stat", id);
+    read_text(path, text, sizeof text);
+    // proc(5): "PID (NAME) STATE PARENT GROUP SESSION ...", where the name may hold any character.
+    const char *rest = strrchr(text, ')');
+    if (rest == NULL || strlen(rest) < 4) return false;
+    *process = (struct process){.id = id, .state = rest[2]};
+    char *next = (char *)rest + 3;
+    for (int field = 4; field <= 17; field++) {
+        long long value = strtoll(next, &next, 10);
+        if (field == 4) process->parent = (pid_t)value;
+        if (field == 6) process->session = (pid_t)value;
+        if (field >= 14) process->ticks += (uint64_t)value;
+    }
+    return true;
+}
+
+// The leader of a session of `client exec` has its parent outside the container.
+static bool is_of_exec_session(const struct process *process) {
+    struct process leader;
+    return process->session != getpid() && read_process(process->session, &leader) && leader.parent == 0;
+}
+
+// Finds the next leftover in a listing of /proc.
+static bool next_leftover(DIR *processes, struct process *process) {
+    for (struct dirent *entry; processes != NULL && (entry = readdir(processes)) != NULL;) {
+        pid_t id = atoi(entry->d_name);
+        if (id > 1 && id != getpid() && read_process(id, process) && process->state != 'Z' &&
+            !is_of_exec_session(process))
+            return true;
+    }
+    return false;
+}
+
+struct leftovers watch_leftovers(uint64_t grace_ms) {
+    uint64_t now = now_ms();
+    return (struct leftovers){.deadline = now + grace_ms, .window_start = now, .ticks = UINT64_MAX};
+}
+
+// On a crowded machine a process that wants a core may get little of it, so its state counts too.
+static bool is_window_busy(const struct leftovers *leftovers) {
+    uint64_t used_ms = leftovers->used_ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
+    return used_ms * busy_share > window_ms || leftovers->busy_count * busy_share > leftovers->look_count;
+}
+
+// They may be waiting for room in the log's pipes.
+static bool is_output_unread(void) {
+    int output = 0, errors = 0;
+    ioctl(STDOUT_FILENO, FIONREAD, &output);
+    ioctl(STDERR_FILENO, FIONREAD, &errors);
+    return output > 0 || errors > 0;
+}
+
+// A filter such as `> >(while read ...)` may mostly sleep while it works through its pipe.
+static bool has_unread_input(pid_t id) {
+    char link[32];
+    struct stat input, own = {0};
+    snprintf(link, sizeof link, "/proc/%d/fd/0", id);
+    fstat(STDIN_FILENO, &own);
+    if (stat(link, &input) != 0 || !S_ISFIFO(input.st_mode) || input.st_ino == own.st_ino) return false;
+    int unread = 0, descriptor = open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (descriptor < 0) return false;
+    ioctl(descriptor, FIONREAD, &unread);
+    close(descriptor);
+    return unread > 0;
+}
+
+bool is_worth_waiting(struct leftovers *leftovers) {
+    DIR *processes = opendir("/proc");
+    uint64_t ticks = 0;
+    bool is_any_left = false, is_busy = false;
+    for (struct process process; next_leftover(processes, &process); is_any_left = true) {
+        ticks += process.ticks;
+        is_busy = is_busy || process.state == 'R' || process.state == 'D' || has_unread_input(process.id);
+    }
+    if (processes != NULL) closedir(processes);
+    if (!is_any_left) {
+        *leftovers = (struct leftovers){0};
+        return false;
+    }
+    if (ticks > leftovers->ticks) leftovers->used_ticks += ticks - leftovers->ticks;
+    leftovers->ticks = ticks;
+    leftovers->look_count++;
+    leftovers->busy_count += is_busy || is_output_unread();
+    uint64_t now = now_ms();
+    if (now - leftovers->window_start < window_ms) return now < leftovers->deadline;
+    *leftovers = (struct leftovers){.deadline = leftovers->deadline, .window_start = now, .ticks = ticks,
+                                    .was_working = is_window_busy(leftovers)};
+    return leftovers->was_working && now < leftovers->deadline;
+}
+
+static void note(const char *record) {
+    int notes = open(notes_path, O_WRONLY | O_APPEND | O_CLOEXEC);
+    if (notes < 0) return;
+    (void)!write(notes, record, strlen(record) + 1);
+    close(notes);
+}
+
+static bool is_log(const char *path) {
+    const char *name = strrchr(path, '/') + 1, *ending = strrchr(name, '.');
+    ending = ending == NULL ? name : ending + 1;
+    return strcmp(ending, "log") == 0 || (ending != name && (strcmp(ending, "out") == 0 || strcmp(ending, "err") == 0));
+}
+
+// Whether a descriptor writes a file that outlasts the container: one in /work or in a volume.
+static bool writes_result(const char *link, char *path, size_t size) {
+    struct stat mode;
+    struct statx file, root;
+    struct statfs system;
+    ssize_t length = readlink(link, path, size - 1);
+    path[length < 0 ? 0 : length] = 0;
+    // The link's own mode says how the file was opened.
+    return path[0] == '/' && !is_log(path) && lstat(link, &mode) == 0 && (mode.st_mode & S_IWUSR) != 0 &&
+           statx(AT_FDCWD, link, 0, STATX_TYPE | STATX_NLINK | STATX_MNT_ID, &file) == 0 &&
+           statx(AT_FDCWD, "/", 0, STATX_MNT_ID, &root) == 0 && S_ISREG(file.stx_mode) && file.stx_nlink > 0 &&
+           file.stx_mnt_id != root.stx_mnt_id && statfs(link, &system) == 0 &&
+           (system.f_type != TMPFS_MAGIC || strncmp(path, "/work/", 6) == 0);
+}
+
+// Notes up to `count_max` files that leftovers have open for writing; returns how many.
+static int note_results(char letter, int count_max) {
+    char link[320], record[1 + PATH_MAX] = {letter};
+    int count = 0;
+    DIR *processes = opendir("/proc");
+    for (struct process process; count < count_max && next_leftover(processes, &process);) {
+        snprintf(link, sizeof link, "/proc/%d/fd", process.id);
+        DIR *descriptors = opendir(link);
+        if (descriptors == NULL) continue;
+        for (struct dirent *entry; count < count_max && (entry = readdir(descriptors)) != NULL;) {
+            snprintf(link, sizeof link, "/proc/%d/fd/%s", process.id, entry->d_name);
+            if (!writes_result(link, record + 1, PATH_MAX)) continue;
+            note(record);
+            count++;
+        }
+        closedir(descriptors);
+    }
+    if (processes != NULL) closedir(processes);
+    return count;
+}
+
+void note_writer(const struct leftovers *leftovers) {
+    static bool is_noted;
+    if (!is_noted && (leftovers->was_working || is_window_busy(leftovers))) is_noted = note_results('w', 1) > 0;
+}
+
+void note_open_files(void) { note_results('o', open_count_max); }
+
+void note_exit_before_stop(void) { note("e"); }

@@ -1,0 +1,27 @@
+import ControlAPI
+import Model
+
+/// Warns where a command uses the path of the folder that is sent, and the link to `/work` will not do.
+struct FolderLinkNotice {
+    let command: [String]
+    let environment: [String]
+
+    /// The programs that take a link for the link itself, and do not look behind it.
+    private static let walkers: Set<Substring> = ["find", "tar", "du", "cp", "rsync"]
+
+    /// `nil` if the command does not use the path, or the link serves.
+    func text(for path: String) -> String? {
+        guard path != TaskFiles.directory else { return nil }
+        if path.lies(in: TaskFiles.directory) {
+            guard (command + environment).contains(where: { $0.contains(path) }) else { return nil }
+            return "in the task this folder is \(TaskFiles.directory), so \(path) is a new folder "
+                + "inside it; use a relative path"
+        }
+        let words = command.flatMap { $0.split { $0.isWhitespace || "\"';|&()".contains($0) } }
+        guard command.contains(path) || words.contains(path[...]),
+            let program = words.first(where: Self.walkers.contains)
+        else { return nil }
+        return "in the task \(path) is a link to \(TaskFiles.directory), which \(program) may not "
+            + "follow; write . or \(path)/."
+    }
+}

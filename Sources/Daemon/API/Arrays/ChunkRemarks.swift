@@ -1,0 +1,59 @@
+import ControlAPI
+import Model
+
+/// Sums up the remarks of an array's chunks as one for each cause, which names the first chunks.
+struct ChunkRemarks {
+    private struct Tally {
+        let first: OutputRemark
+        var chunks: [Int] = []
+        var moreCount = 0
+        var pathsDiffer = false
+    }
+
+    /// How many chunks a remark names.
+    private static let namedMax = 5
+
+    private let array: ArraySpec
+    private var tallies: [OutputRemark.Cause: Tally] = [:]
+
+    init(of array: ArraySpec) {
+        self.array = array
+    }
+
+    mutating func add(_ remarks: [OutputRemark], of chunk: Int) {
+        for remark in remarks {
+            var tally = tallies[remark.cause] ?? Tally(first: remark)
+            if tally.chunks.count < Self.namedMax {
+                tally.chunks.append(chunk)
+            } else {
+                tally.moreCount += 1
+            }
+            tally.pathsDiffer = tally.pathsDiffer || remark != tally.first
+            tallies[remark.cause] = tally
+        }
+    }
+
+    /// `nil` when there are none.
+    var views: [RemarkView]? {
+        guard !tallies.isEmpty else { return nil }
+        return OutputRemark.Cause.allCases.compactMap { tallies[$0] }.map {
+            let remark = $0.pathsDiffer ? $0.first.amongOthers : $0.first
+            return RemarkView(
+                cause: remark.cause.rawValue, message: "\(members(of: $0)): \(remark.message)")
+        }
+    }
+
+    private func members(of tally: Tally) -> String {
+        let list = tally.chunks.map { "\(array.indices(ofChunks: $0...$0))" }
+        let noun = array.chunkSize > 1 ? "the chunk" : "member"
+        return noun + (list.count > 1 ? "s" : "") + (array.chunkSize > 1 ? " of " : " ")
+            + list.joined(separator: ", ")
+            + (tally.moreCount > 0 ? " and \(tally.moreCount) more" : "")
+    }
+}
+
+extension OutputRemark {
+    fileprivate var amongOthers: OutputRemark {
+        detail.isEmpty ? self : OutputRemark(cause, detail: "\(detail), among others")
+    }
+}

@@ -1,0 +1,59 @@
+package import Model
+
+/// What an attempt's outputs cannot say about its inputs, since older releases know no further kind of entry.
+///
+/// It is stored as a second tree, with an empty file for each path below `deleted` or `unchanged`.
+package struct OutputMarks: Hashable, Sendable {
+    /// The topmost of the inputs that are gone.
+    package var deleted: Set<TreePath> = []
+    /// The files, links and empty folders among the outputs that are as they were sent.
+    package var unchanged: Set<TreePath> = []
+
+    private static let deletedFolder = TreePath(unchecked: Array("deleted".utf8))
+    private static let unchangedFolder = TreePath(unchecked: Array("unchanged".utf8))
+
+    /// Marks nothing.
+    package init() {}
+
+    /// Reads stored marks; folders of a later release are skipped.
+    package init(_ tree: BlobDigest, from source: some BlobSource) throws {
+        try TreeManifest(root: tree, from: source).forEachEntry(from: source) { entry in
+            guard entry.kind == .file else { return }
+            if let path = entry.path.relative(to: Self.deletedFolder) { deleted.insert(path) }
+            if let path = entry.path.relative(to: Self.unchangedFolder) { unchanged.insert(path) }
+        }
+    }
+
+    /// Whether there is nothing to store.
+    package var isEmpty: Bool { deleted.isEmpty && unchanged.isEmpty }
+
+    /// The unchanged entries, and the folders that are among the outputs because of them.
+    var unchangedWithFolders: Set<TreePath> {
+        var paths: Set<TreePath> = []
+        for var path in unchanged {
+            while !path.isRoot, paths.insert(path).inserted { path = path.parent }
+        }
+        return paths
+    }
+
+    /// Stores the marks; equal ones give the same tree on every node.
+    package func write(into sink: some BlobSink) throws -> FileTree {
+        var listing = FileListing()
+        for (folder, paths) in [(Self.deletedFolder, deleted), (Self.unchangedFolder, unchanged)] {
+            for path in paths.map({ folder.appending($0.bytes[...]) })
+            where TreePath.isValid(path.bytes) {
+                listing.items[path] = FileListing.Item(
+                    entry: TreeEntry(path: path, kind: .file, mode: 0o644, modifiedNanoseconds: 0))
+            }
+        }
+        return try listing.write(into: sink)
+    }
+}
+
+extension TreePath {
+    /// The rest of a path that lies below a folder other than the root.
+    func relative(to folder: TreePath) -> TreePath? {
+        guard folder.contains(self) else { return nil }
+        return TreePath(valid: Array(bytes.dropFirst(folder.bytes.count + 1)))
+    }
+}

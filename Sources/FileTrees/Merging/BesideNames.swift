@@ -1,0 +1,38 @@
+/// Names the entries of one merge that cannot have their own names.
+struct BesideNames {
+    /// How many names beside a local entry are tried.
+    static let countMax = 10_000
+
+    private let suffix: [UInt8]
+    /// The name that each such entry has got, by the local path that it could not have.
+    private var given: [String: [UInt8]] = [:]
+
+    init(suffix: String) {
+        self.suffix = suffix.utf8.prefix(128).filter { $0 != .slash && $0 != 0 }
+    }
+
+    /// The names to try; a companion first tries to follow its main file, as in `db.task-wal`.
+    func candidates(for name: [UInt8], in folder: OutputFolder) -> some Sequence<[UInt8]> {
+        let following = CompanionSet.split(name).flatMap { main, ending in
+            given[folder.localPath(of: main)].map { $0 + ending }
+        }
+        return (0...Self.countMax).lazy.compactMap { [suffix] number -> [UInt8]? in
+            guard number > 0 else {
+                return following?.count ?? 0 <= TreeLimits.nameSizeBytesMax ? following : nil
+            }
+            let ending = suffix + (number == 1 && !suffix.isEmpty ? "" : ".\(number)").utf8
+            return Array(name.prefix(TreeLimits.nameSizeBytesMax - ending.count)) + ending
+        }
+    }
+
+    mutating func note(_ name: [UInt8], savedAs other: [UInt8], in folder: OutputFolder) {
+        given[folder.localPath(of: name)] = other
+    }
+
+    static func exhaustion(beside name: [UInt8], in folder: OutputFolder) -> FileTreeError {
+        FileTreeError(
+            .limit,
+            "\(FileTreeError.quoted(folder.localPath(of: name))) already has \(countMax) other "
+                + "versions beside it; remove some")
+    }
+}

@@ -1,0 +1,70 @@
+import Glibc
+
+/// A local file and those beside it that are only right together with it, such as SQLite's journals.
+struct CompanionSet {
+    /// A file that has the name of the main one, and a suffix.
+    struct Companion {
+        let name: [UInt8]
+        let suffix: [UInt8]
+        let status: FileStatus
+
+        /// Whether a program would apply it to any main file; an index is at worst out of date.
+        var isJournal: Bool { suffix.first == UInt8(ascii: "-") }
+    }
+
+    private static let suffixes = ["-wal", "-shm", "-journal", ".bai", ".csi", ".tbi"]
+        .map { Array($0.utf8) }
+
+    /// The companions that exist.
+    let companions: [Companion]
+    private let main: (name: [UInt8], status: FileStatus)
+    private let folder: OpenFile
+
+    /// The set that a name belongs to, or would join; `nil` if the file has nothing beside it.
+    init?(around name: [UInt8], in folder: OpenFile) {
+        func status(of name: [UInt8]) -> FileStatus? {
+            folder.status(of: FileName(name)).flatMap { $0.kind == .file ? $0 : nil }
+        }
+        let mainName = Self.split(name)?.main ?? name
+        guard let mainStatus = status(of: mainName) else { return nil }
+        companions = Self.suffixes.compactMap { suffix in
+            status(of: mainName + suffix).map {
+                Companion(name: mainName + suffix, suffix: suffix, status: $0)
+            }
+        }
+        guard mainName != name || !companions.isEmpty else { return nil }
+        (main, self.folder) = ((mainName, mainStatus), folder)
+    }
+
+    /// The parts of a companion's name; `nil` for any other name.
+    static func split(_ name: [UInt8]) -> (main: [UInt8], suffix: [UInt8])? {
+        suffixes.first { name.count > $0.count && name.suffix($0.count).elementsEqual($0) }
+            .map { (Array(name.dropLast($0.count)), $0) }
+    }
+
+    /// Whether one of the files has changed, or a program holds a lock on it.
+    func isInUse(isUnchanged: (FileStatus) -> Bool) -> Bool {
+        ([main] + companions.map { ($0.name, $0.status) }).contains {
+            !isUnchanged($0.status) || isLocked($0.name)
+        }
+    }
+
+    private func isLocked(_ name: [UInt8]) -> Bool {
+        guard let file = folder.openFile(FileName(name)) else { return false }
+        var lock = flock()
+        lock.l_type = Int16(F_WRLCK)
+        return withExtendedLifetime(file) {
+            fcntl(file.descriptor, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK
+        }
+    }
+}
+
+extension TreePath {
+    /// The file that this one is only right together with, such as the database of a journal.
+    package var mainFile: TreePath? {
+        CompanionSet.split(name).map { parent.appending($0.main[...]) }
+    }
+
+    /// Whether it has the name of a database's journal, which comes and goes with ordinary use.
+    package var isJournal: Bool { CompanionSet.split(name)?.suffix.first == UInt8(ascii: "-") }
+}

@@ -1,0 +1,21 @@
+import Model
+
+/// Where a container's process IDs begin.
+///
+/// Programs make seeds and scratch names from them, so those of an array's chunks must differ, also on
+/// different nodes.
+struct FirstProcessID {
+    /// The place in the kernel's range, in units of 2⁻³²; never 0, which leaves it to the kernel.
+    let fraction: UInt32
+
+    /// A chunk's number with its bits reversed halves the largest gap that earlier chunks have left.
+    ///
+    /// So any number of chunks lie at least half as far apart as they would if evenly spread.
+    init(of task: TaskID, chunk: ChunkSpec?) {
+        let start = UInt32(truncatingIfNeeded: (chunk?.array ?? task).encoded.fnv1a() >> 16)
+        let offset = (0..<32).reduce(0 as UInt32) {
+            $0 << 1 | UInt32((chunk?.number ?? 0) >> $1 & 1)
+        }
+        fraction = max(start &+ offset, 1)
+    }
+}

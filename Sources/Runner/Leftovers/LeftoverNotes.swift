@@ -1,0 +1,45 @@
+import Glibc
+
+/// What `magpie-chunk` has noted of a container's leftover processes; `Sources/Chunk/leftovers.c` writes it.
+///
+/// The task can write the file too, and so misreport only itself.
+struct LeftoverNotes {
+    /// Where the container has the file.
+    static let target = "/dev/.magpie-notes"
+
+    /// Whether the program had exited when the container was asked to stop.
+    private(set) var hasExitedBeforeStop = false
+    /// A file that a process was writing when it was killed, as the container names it.
+    private(set) var writtenFile: String?
+    /// The files that processes still had open for writing when a stop ended them with the program.
+    private(set) var openFiles: [[UInt8]] = []
+
+    private static let sizeBytesMax = 256 << 10
+
+    init(of paths: ContainerPaths) {
+        let bytes = Files.readInside(Self.upper(of: paths), Self.target, limit: Self.sizeBytesMax)
+        for record in (bytes ?? []).split(separator: 0) {
+            if record.elementsEqual("e".utf8) { hasExitedBeforeStop = true }
+            if record.first == UInt8(ascii: "o") { openFiles.append(Array(record.dropFirst())) }
+            guard record.first == UInt8(ascii: "w") else { continue }
+            writtenFile = String(decoding: record.dropFirst(), as: UTF8.self)
+        }
+    }
+
+    /// The file's path on the host, without links.
+    ///
+    /// In the writable layer it counts towards the task's disk use, and the container's own `/dev`
+    /// hides it.
+    static func source(of paths: ContainerPaths) -> String {
+        Files.realPath(paths.layer) + "/upper" + target
+    }
+
+    /// Makes the empty file, which every user of the container can write.
+    static func create(for paths: ContainerPaths) throws(RunnerError) {
+        try Files.makeDirectory("\(upper(of: paths))/dev", mode: 0o755)
+        try Files.write([], to: upper(of: paths) + target)
+        chmod(upper(of: paths) + target, 0o666)
+    }
+
+    private static func upper(of paths: ContainerPaths) -> String { "\(paths.layer)/upper" }
+}

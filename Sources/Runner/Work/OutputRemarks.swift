@@ -1,0 +1,64 @@
+import FileTrees
+import Glibc
+import Model
+
+/// Finds what the user must know about an ended container's results.
+struct OutputRemarks {
+    let paths: ContainerPaths
+
+    /// How many entries are looked at in the search for files outside `/work`.
+    private static let searchedCountMax = 10_000
+    /// The folders at the top in which programs keep what nobody asks for afterwards.
+    private static let systemFolders: Set = [
+        "bin", "boot", "dev", "etc", "lib", "lib32", "lib64", "proc", "run", "sbin", "sys", "tmp",
+        "usr", "var",
+    ]
+
+    /// All remarks, given those that the store has made about `/work`; blocks.
+    func all(beside stored: [OutputRemark], memoryKillCount: Int) -> [OutputRemark] {
+        let (isHere, code) = (Files.exists(paths.hereMark), paths.exitCode)
+        // A program that has failed or was stopped has its reason for leaving nothing.
+        let isSuccess = code == 0 && paths.endCause == nil
+        var remarks: [OutputRemark] = []
+        if memoryKillCount > 0,
+            code == 0
+                || paths.memberCount != nil && ChunkResults(paths: paths).outOfMemoryCount() == 0
+        {
+            remarks.append(OutputRemark(.memoryKill))
+        }
+        if let file = LeftoverNotes(of: paths).writtenFile {
+            var tally = PathTally()
+            tally.add(Array(file.utf8))
+            remarks.append(OutputRemark(.killedWriter, detail: tally.text ?? ""))
+        }
+        if isHere, let files = strayFiles().text {
+            remarks.append(OutputRemark(.strayFiles, detail: files))
+        }
+        return remarks
+            + stored.filter {
+                $0.cause == .noResult ? isSuccess : $0.cause != .deletedInputs || isHere
+            }
+    }
+
+    /// The files in the writable layer; mount points are empty.
+    private func strayFiles() -> PathTally {
+        let upper = "\(paths.layer)/upper"
+        var files = PathTally()
+        var (pending, count) = ([""][...], 0)
+        while count < Self.searchedCountMax, let folder = pending.popFirst() {
+            for name in Files.names(in: upper + folder).sorted().prefix(Self.searchedCountMax)
+            where !name.hasPrefix(".") && name != "__pycache__"
+                && !(folder.isEmpty && Self.systemFolders.contains(name))
+            {
+                count += 1
+                let path = "\(folder)/\(name)"
+                guard let status = Files.status(upper + path) else { continue }
+                if status.st_mode & S_IFMT == S_IFDIR { pending.append(path) }
+                if status.st_mode & S_IFMT == S_IFREG, status.st_size > 0 {
+                    files.add(Array(path.utf8))
+                }
+            }
+        }
+        return files
+    }
+}

@@ -1,0 +1,117 @@
+import Foundation
+import Model
+import Testing
+
+/// Random programs run in one folder locally, and in another by `--here --delete`.
+///
+/// After each run the folders are equal, or the client has named each path that differs.
+///
+/// Nothing can tell that a task would have removed a file that it was not sent, so the programs clear an
+/// ignored folder only to fill it again.
+@Suite(
+    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .timeLimit(.minutes(30)))
+struct ResultPropertyTests {
+    /// The lowest three bits of a seed choose the options.
+    private struct Story {
+        let downloads: Bool
+        let ignores: Bool
+        let isArray: Bool
+        private var random: SeededGenerator
+
+        init(seed: UInt64) {
+            (downloads, ignores, isArray) = (seed & 1 != 0, seed & 2 != 0, seed & 4 != 0)
+            random = SeededGenerator(seed: seed)
+        }
+
+        mutating func options() -> String {
+            (downloads ? "--download a --download ign " : "")
+                + (isArray ? "--array 1-2 --chunk \(pick([1, 2]))" : "")
+        }
+
+        /// Each member has names of its own, in folders that it shares with the other.
+        mutating func program() -> String {
+            let members = (isArray ? [1, 2] : [1]).map { member in
+                "\(member)) " + (0..<8).map { _ in step(member) }.joined(separator: "; ") + ";;"
+            }
+            return
+                "exec 2>/dev/null; case ${MAGPIE_ARRAY_INDEX:-1} in \(members.joined()) esac; true"
+        }
+
+        private mutating func step(_ member: Int) -> String {
+            let folders = ["a/b\(member)", "a/c\(member)", "d\(member)"]
+            let (folder, other) = (pick(folders + [".", "a"]), pick(folders + [".", "a"]))
+            let (name, otherName) = (
+                pick(["x", "y"]) + "\(member)", pick(["x", "y"]) + "\(member)"
+            )
+            let (file, text) = ("\(folder)/\(name)", pick(["same", "\(random.next() % 100)"]))
+            let ignored = "echo \(text) \(pick([">", ">>"]))ign/\(name)"
+            return pick([
+                "mkdir -p \(folder); echo \(text) >\(file)",
+                "mkdir -p \(folder); echo \(text) >>\(file)",
+                "mkdir -p \(other); mv -T \(file) \(other)/\(otherName)",
+                "mkdir -p a; mv -T \(pick(folders)) \(pick(folders))",
+                "rm \(file)", "rm -r \(pick(folders))",
+                "mkdir -p \(folder); ln -sfT \(otherName) \(file)",
+                "\(isArray ? "" : pick(["", "rm -rf ign; "]))mkdir -p ign; \(ignored)",
+            ])
+        }
+
+        private mutating func pick<Value>(_ values: [Value]) -> Value {
+            values[Int(random.next() % UInt64(values.count))]
+        }
+    }
+
+    /// `list FOLDER` prints a line for each entry that is compared: its path, its kind and its content.
+    private static let helpers = #"""
+        list() (
+            cd "$1"
+            find $COMPARED -name .magpie -prune -o -type f -printf '%p file ' -exec sh -c 'xargs <"$0"' {} \; \
+                -o -printf '%p %y %l\n' 2>/dev/null | sed 's|^\./||' | sort
+        )
+
+        """#
+
+    @Test func `the folders end up equal, or the client names what differs`() async throws {
+        try await TestCluster.run(of: 1, options: ["--profile", "lan"]) { cluster in
+            var differenceCount = 0
+            for seed in 0..<16 as Range<UInt64> {
+                differenceCount += try await tell(seed, on: cluster)
+            }
+            #expect(differenceCount > 0)
+        }
+    }
+
+    /// Returns how many differences were named.
+    private func tell(_ seed: UInt64, on cluster: TestCluster) async throws -> Int {
+        var story = Story(seed: seed)
+        var shell = UserShell(
+            folder: cluster.folder.appendingPathComponent("user\(seed)"), node: cluster.nodes[0],
+            variables: ["COMPARED": story.downloads ? "a ign" : "."])
+        try await shell.run("mkdir sent; echo \(story.ignores ? "ign/" : "") >sent/.gitignore")
+        var count = 0
+        for _ in 0..<4 {
+            shell.variables["PROGRAM"] = story.program()
+            let report = try await shell.run(
+                Self.helpers + #"""
+                    rm -rf local; cp -a sent local
+                    for member in 1 2; do (cd local; MAGPIE_ARRAY_INDEX=$member sh -c "$PROGRAM"); done
+                    (cd sent; exits 0 client run --here --delete \#(story.options()) sh -c "$PROGRAM")
+                    list local >expected; list sent >found
+                    comm -3 expected found | awk '{ print $1 }' | sort -u | xargs echo differing
+                    grep -v 'moved .*, which the task deleted' "$OWN/errors" || true
+                    """#)
+            let lines = report.split(separator: "\n")
+            let named = Set(lines.dropFirst().flatMap { $0.split { " ,;".contains($0) } })
+            for path in lines[0].split(separator: " ").dropFirst() {
+                let isNamed = named.contains { path == $0 || path.hasPrefix("\($0)/") }
+                #expect(
+                    isNamed && story.ignores && path.hasPrefix("ign/"),
+                    "seed \(seed): \(path) differs after: \(shell.variables["PROGRAM"] ?? "")\n\(report)"
+                )
+                count += 1
+            }
+        }
+        return count
+    }
+}

@@ -1,0 +1,336 @@
+import Foundation
+import Testing
+
+/// Results come home as if the program had run there, or the client says what differs.
+@Suite(
+    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .timeLimit(.minutes(30)))
+struct ResultTests {
+    /// `silent COMMAND…` wants exit code 0 and no message; `lines N` counts those of the last command.
+    private static let helpers = #"""
+        silent() { exits 0 "$@"; [ ! -s "$OWN/errors" ]; }
+        lines() { [ "$(wc -l <"$OWN/errors")" = "$1" ]; }
+        shows() { client status "$1" | grep -qE "^Notice: +$2"; }
+        sql() { python3 -c 'import os, sqlite3, sys
+        db = sqlite3.connect("db", isolation_level=None)
+        db.execute("pragma journal_mode=wal"); db.execute("create table if not exists t(x)")
+        db.executemany("insert into t values (?)", [("x" * 99,)] * int(sys.argv[1]))
+        print(db.execute("select count(*) from t").fetchone()[0], flush=True)
+        os._exit(0) if sys.argv[2:] else db.close()' "$@"; }
+
+        """#
+
+    private func run(_ scenarios: [FileScenario], options: [String] = []) async throws {
+        try await TestCluster.run(of: 2, options: ["--profile", "lan"] + options) { cluster in
+            for (index, scenario) in scenarios.enumerated() {
+                let shell = UserShell(
+                    folder: cluster.folder.appendingPathComponent("user\(index)"),
+                    node: cluster.nodes[0],
+                    variables: ["SHARED": cluster.shared.path, "HELPERS": Self.helpers])
+                do { try await shell.run(Self.helpers + scenario.script) } catch {
+                    Issue.record("\(scenario.name): \(error)")
+                }
+            }
+        }
+    }
+
+    @Test func `an unchanged upload is no result`() async throws {
+        try await run([
+            FileScenario(
+                "a second sweep has the new values, at home, in a copy and in a gather",
+                #"""
+                sweep='mkdir -p out; echo $0 >out/$MAGPIE_ARRAY_INDEX.csv'
+                silent client run --here --download out --array 1-3 sh -c "$sweep" old
+                echo kept >out/notes; inode=$(stat -c %i out/notes)
+                silent client run --name again --here --download out --array 1-3 sh -c "$sweep" new
+                [ "$(cat out/* | xargs)" = 'new new new kept' ]; [ "$(stat -c %i out/notes)" = "$inode" ]
+                silent client cp again: ../copy; [ "$(cat ../copy/out/* | xargs)" = 'new new new kept' ]
+                [ "$(client run --upload-from again sh -c 'cat out/*' | xargs)" = 'new new new kept' ]
+                """#),
+            FileScenario(
+                "an edit at home displaces it",
+                #"""
+                echo 1 >a; echo 1 >b
+                id=$(client run -d --here --download '*' sh -c 'echo 2 >b'); client wait $id
+                echo mine >a
+                exits 0 client cp $id: .; [ "$(ls | xargs) $(cat a b | xargs)" = 'a b mine 2' ]
+                """#),
+            FileScenario(
+                "so does a gather's own upload",
+                #"""
+                mkdir out; echo old | tee out/1 out/2 >out/3
+                id=$(client run -d --here --download out sh -c 'echo new >out/1'); client wait $id
+                echo mine >out/2; rm out/3
+                [ "$(client run --here --upload-from $id sh -c 'cat out/*' | xargs)" = 'new mine old' ]
+                [ "$(client run --upload-from $id sh -c 'cat out/*' | xargs)" = 'new old old' ]
+                """#),
+            FileScenario(
+                "the same content keeps its inode, and takes the mode and the time",
+                #"""
+                printf 'stamp: source\n\ttouch stamp; chmod +x stamp\n' >Makefile
+                touch -d 2001-01-01 stamp; touch source; inode=$(stat -c %i stamp)
+                silent client run --here make
+                [ "$(stat -c %i stamp)" = "$inode" ]; [ -x stamp ]; make -q
+                """#),
+            FileScenario(
+                "a member without a result is named",
+                #"""
+                id=$(client run -d --array 1-3 --chunk 1 --download '*.csv' sh -c \
+                    '[ $MAGPIE_ARRAY_INDEX = 2 ] || echo 1 >$MAGPIE_ARRAY_INDEX.csv')
+                exits 0 client wait $id; said 'member 2: no new or changed file matches'; lines 1
+                shows $id 'member 2: no new'
+                """#),
+        ])
+    }
+
+    @Test func `deleted files are named, or go with --delete`() async throws {
+        try await run([
+            FileScenario(
+                "they stay without the option",
+                #"""
+                mkdir d; echo 1 >a; echo 1 >d/b
+                exits 0 client run --name tidy --here rm -r a d
+                said 'kept a, d, which the task deleted.* --delete'; lines 1; [ -e a -a -e d/b ]
+                shows tidy "files that were sent were deleted: 'a' and 1 more"
+                silent client run --here --download d sh -c 'rm a; echo 2 >d/b'
+                exits 125 client run --delete true; said 'add --here'
+                """#),
+            FileScenario(
+                "with it they move, unless they have changed, and only empty folders go",
+                #"""
+                mkdir d e full; echo '*.log' >.gitignore
+                for name in a edited d/b full/c full/x.log; do echo 1 >$name; done
+                mkdir ../outside; echo 1 >../outside/f; ln -s ../outside link
+                id=$(client run -d --here --delete rm -r a edited d e full link); client wait $id
+                echo 2 >edited
+                exits 0 client cp $id: .; said 'kept edited, full, which'
+                [ "$(ls | xargs) $(ls full)" = 'edited full x.log' ]
+                holds .magpie/replaced/*/d/b 1; holds ../outside/f 1
+                """#),
+            FileScenario(
+                "a folder that is cleared and filled again",
+                #"""
+                refill='rm -rf out; mkdir out; echo 1 >out/$0'
+                silent client run --here --delete sh -c "$refill" a
+                exits 0 client run --here --delete sh -c "$refill" b; [ "$(ls out)" = b ]
+                echo out/ >.gitignore
+                exits 0 client run --here --delete sh -c "$refill" c
+                said 'out/b came from an earlier run'; lines 1
+                """#),
+            FileScenario(
+                "a file that any member wrote stays",
+                #"""
+                echo 0 >a; echo 0 >b
+                exits 0 client run --here --delete --array 1-3 --chunk 1 sh -c \
+                    'if [ $MAGPIE_ARRAY_INDEX = 2 ]; then echo 2 >a; else rm a b; fi'
+                holds a 2; [ ! -e b ]; lines 1
+                """#),
+            FileScenario(
+                "a retry deletes too",
+                #"""
+                echo 1 >a
+                id=$(client run -d --here --delete -v "$SHARED:/s" sh -c '! mkdir /s/try 2>/dev/null && rm a')
+                exits 1 client wait $id; id=$(client retry $id); client wait $id
+                exits 0 client cp $id: .; said 'moved a, which'; [ ! -e a ]
+                """#),
+            FileScenario(
+                "a repository that comes back loses its stale references, and another stays whole",
+                #"""
+                commit='git -c user.name=a -c user.email=a@example.com commit -qam 1'
+                git init -q; echo 1 >a; git add a; $commit; echo 2 >a
+                exits 0 client run --here --upload .git --delete sh -c "$commit; git gc -q"
+                said "skipped the task's .git"; lines 1
+                [ "$(git rev-list --count HEAD)" = 1 ]
+                exits 0 client run --here --upload .git --download .git --delete sh -c "$commit; git gc -q"
+                [ "$(git rev-list --count HEAD)" = 2 ]; git fsck
+                """#),
+            FileScenario(
+                "a mount or a rollback that hides an input deletes nothing",
+                #"""
+                mkdir data ckpt; echo 1 >data/a; echo 1 >ckpt/old
+                silent client run --here --delete --tmpfs /work/data touch new; [ -e data/a ]
+                client run --name cut --here --delete --checkpoint ckpt --checkpoint-every 1s sh -c '
+                    trap "echo half >ckpt/n; kill -9 $$" TERM
+                    rm ckpt/old; echo whole >ckpt/n; sleep 600 & wait' &
+                await sh -c '[ "$(client cp cut:ckpt/n - 2>&1 | grep -c "from the checkpoint")" = 1 ]'
+                client cancel cut; wait $! || true
+                holds ckpt/n whole; [ -e ckpt/old ]
+                """#),
+            FileScenario(
+                "a file that was not sent",
+                #"""
+                printf 'results.csv\nbuild/\n' >.gitignore
+                row='echo $0 >>results.csv; mkdir -p build; echo $0 | tee build/a >build/b'
+                silent client run --name first --here sh -c "$row" 1
+                silent client cp first: .
+                exits 0 client run --here sh -c "$row" 2
+                said 'began without build, results.csv, which'; lines 1
+                """#),
+        ])
+    }
+
+    @Test func `a journal goes with its database`() async throws {
+        try await run([
+            FileScenario(
+                "one that the task has deleted, or that was not sent, moves aside",
+                #"""
+                printf '%s\nsql "$@"\n' "$HELPERS" >add
+                for rules in '' 'db-*'; do
+                    rm -rf db* .magpie; echo "$rules" >.gitignore
+                    sql 1; client run --here sh add 10 crash; [ -s db-wal ]
+                    rows=$(exits 0 client run --here sh add 5000)
+                    said 'moved db-wal and db-shm with the old db to'; lines 1
+                    [ "$(sql 0)" = "$rows" ]; [ -s .magpie/replaced/*/db-wal -a -s .magpie/replaced/*/db ]
+                done
+                """#),
+            FileScenario(
+                "a gather gets none that its parent has deleted",
+                #"""
+                printf '%s\nsql "$@"\n' "$HELPERS" >add
+                sql 0; sql 1 crash
+                id=$(client run -d --here --download 'db*' --array 1-3 --chunk 1 sh -c \
+                    '[ $MAGPIE_ARRAY_INDEX != 2 ] || sh add 5000'); client wait $id
+                for sent in --here '--upload add'; do
+                    [ "$(exits 0 client run $sent --download add --upload-from $id sh add 0)" = 5001 ]
+                    said "left out 'db-shm' and 1 more"
+                done
+                [ "$(sql 0)" = 1 ]
+                """#),
+            FileScenario(
+                "a local commit during the run keeps the whole set",
+                #"""
+                printf '%s\nsql "$@"\n' "$HELPERS" >add
+                sql 1; sql 1 crash
+                id=$(client run -d --here sh -c 'sh add 500; sh add 7 crash'); client wait $id
+                sql 10 crash; exits 0 client cp $id: .; said 'kept db, which'
+                [ "$(sql 0)" = 12 ]
+                mkdir task; mv db.task task/db; mv db.task-wal task/db-wal; [ "$(cd task; sql 0)" = 509 ]
+                """#),
+            FileScenario(
+                "so does a lock",
+                #"""
+                echo 1 >x.bam; echo 1 >x.bam.bai
+                id=$(client run -d --here sh -c 'echo 2 >x.bam; rm x.bam.bai'); client wait $id
+                python3 -c 'import fcntl, subprocess, sys
+                index = open("x.bam.bai"); fcntl.lockf(index, fcntl.LOCK_SH)
+                subprocess.run(sys.argv[1:], check=True)' client cp $id: .
+                [ "$(cat x.bam x.bam.bai x.bam.task | xargs)" = '1 1 2' ]
+                """#),
+            FileScenario(
+                "an archive is no companion",
+                #"""
+                echo 1 >data.csv; gzip -k data.csv
+                exits 0 client run --here sh -c 'echo 2 >data.csv; rm data.csv.gz'
+                said 'kept data.csv.gz'; [ -e data.csv.gz -a ! -e .magpie ]
+                """#),
+        ])
+    }
+
+    @Test func `the folder's own path leads to it, and files beside it are named`() async throws {
+        try await run([
+            FileScenario(
+                "its real path and $PWD",
+                #"""
+                mkdir real; ln -s real link; cd link
+                silent client run --here sh -c 'echo 1 >"$0"; echo 2 >"$1"' "$PWD/a" "$(pwd -P)/b"
+                [ "$(cat a b | xargs)" = '1 2' ]
+                exits 0 client run --here find "$PWD" -type f; said 'which find may not follow'
+                [ "$(silent client run --here find "$PWD/." -type f | wc -l)" = 2 ]
+                """#),
+            FileScenario(
+                "a volume there stays what it is",
+                #"""
+                mkdir "$SHARED/project"; cd "$SHARED/project"
+                silent client run --here -v "$PWD:$PWD" sh -c '[ ! -L "$0" ] && echo 1 >"$0/a"' "$PWD"
+                holds a 1
+                """#),
+            FileScenario(
+                "outside it",
+                #"""
+                silent client run --here sh -c 'mkdir ~/.cache; echo 1 | tee /tmp/a /var/tmp/b ~/.cache/c || true'
+                exits 0 client run --here --array 1-3 --chunk 1 sh -c 'mkdir ../results; echo 1 >../results/a'
+                said "members 1, 2, 3: new files outside /work were discarded: '/results/a'"; lines 1
+                """#),
+        ])
+    }
+
+    @Test func `processes that are left behind finish their work`() async throws {
+        try await run([
+            FileScenario(
+                "in a task and in a chunk",
+                #"""
+                sorted='seq 1000000 > >(sort -rn >sorted$MAGPIE_ARRAY_INDEX.txt); exit $0'
+                exits 3 client run --here --grace 10m bash -c "$sorted" 3
+                silent client run --here --grace 10m --array 1-2 --chunk 2 bash -c "$sorted" 0
+                [ "$(cat sorted.txt sorted1.txt sorted2.txt | wc -l)" = 3000000 ]
+                [ "$(client run --grace 10m bash -c 'seq 300000 > >(sort -rn)' | wc -l)" = 300000 ]
+                silent client run --here --grace 10m bash -c \
+                    'exec > >(while read -r row; do echo $row; sleep 0.1; done >slow.txt); seq 20'
+                [ "$(wc -l <slow.txt)" = 20 ]
+                """#),
+            FileScenario(
+                "a server costs no wait and no message",
+                #"""
+                silent timeout 300 client run --here --grace 1h sh -c 'sleep 1000 >log & sleep 1000 >data &'
+                silent client run --here --grace 1s sh -c '(while :; do :; done) >log & sleep 0.2'
+                """#),
+            FileScenario(
+                "one that outlasts the grace period or the timeout is named, and the result stands",
+                #"""
+                busy='exec 3>half.txt; (while :; do :; done) &'
+                exits 0 client run --name cut --here --grace 1s sh -c "$busy"
+                said "killed while it wrote a file: '/work/half.txt'"; shows cut 'a background process'
+                exits 0 client run --here --grace 1h --timeout 5s sh -c "$busy"; said half.txt
+                exits 0 client run --here --grace 1s --array 1-2 --chunk 2 sh -c "$busy"; said half.txt
+                """#),
+            FileScenario(
+                "the program is as it would be without a parent",
+                #"""
+                [ "$(client run sh -c 'ps -o pid=,pgid=,sid= -p $$ | xargs -n 1 | uniq | wc -l')" = 1 ]
+                [ "$(client run sh -c 'pgrep -fc "[m]ark" # mark')" = 1 ]
+                exits 139 client run sh -c 'kill -SEGV $$'
+                id=$(client run -d sh -c 'echo $$; sleep 600 & while :; do wait; done'); await logged $id '[0-9]*'
+                client kill -s STOP $id
+                await sh -c "client exec $id ps -o stat= -p $(client logs $id) | grep -q T"
+                client kill -s KILL $id; exits 137 client wait $id
+                """#),
+        ])
+    }
+
+    @Test func `members have their own process IDs, and what a shell would show is said`()
+        async throws
+    {
+        try await run([
+            FileScenario(
+                "process IDs",
+                #"""
+                for chunk in 1 7; do
+                    [ "$(client run --array 1-21 --chunk $chunk sh -c 'echo $$' | sort -u | wc -l)" = 21 ]
+                done
+                """#),
+            FileScenario(
+                "a kill for memory in a pipe",
+                #"""
+                exits 0 client run --name pipe --memory 64M sh -c 'python3 -c "bytearray(b\"x\") * 10**9" | cat'
+                said 'killed for lack of memory'; shows pipe 'a process was killed'
+                exits 0 client run --array 1-2 --memory 64M sh -c 'python3 -c "bytearray(b\"x\") * 10**9" | cat'
+                said 'killed for lack of memory'
+                """#),
+            FileScenario(
+                "a file on standard input",
+                #"""
+                seq 3 >rows; : >empty
+                exits 0 client run wc -l <rows; said 'add -i'; lines 1
+                silent client run -i wc -l <rows; silent client run true <empty
+                { read -r first; silent client run true; } <rows
+                silent client run --each-line - true <rows
+                """#),
+            FileScenario(
+                "a new attempt",
+                #"""
+                exits 0 client run --restart on-failure -v "$SHARED:/s" sh -c 'echo row; ! mkdir /s/once 2>/dev/null'
+                said 'runs again'; lines 1
+                """#),
+        ])
+    }
+}
