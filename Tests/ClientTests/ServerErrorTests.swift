@@ -1,16 +1,53 @@
+import ControlAPI
+import NIOHTTP1
 import Testing
 
 @testable import Client
 
-struct ServerErrorTests {
-    @Test func `release 0.3.0 refuses a new field with a subcode`() {
-        func refusal(of field: String) -> ServerError {
-            ServerError(
-                status: 400, code: "bad_request",
-                message: "unknown field spec.\(field); see /openapi.json", subcode: "unknown_field")
+@Suite struct ServerErrorTests {
+    /// What the client makes of a node's refusal.
+    private func error(_ status: Int, _ body: ErrorBody) async throws -> ServerError? {
+        let text = try FakeNode.text(body)
+        var found: ServerError?
+        try await FakeNode.run(answering: { _, _ in .whole(status, text) }) { _, connection in
+            found = await #expect(throws: ServerError.self) { try await connection.ask(.GET, "/x") }
         }
-        #expect(refusal(of: "local_paths").lacksLocalPaths)
-        #expect(refusal(of: "delete").lacksDelete)
-        #expect(!refusal(of: "delete").lacksLocalPaths)
+        return found
+    }
+
+    @Test(
+        arguments: [
+            ("unknown_path", "any words", true), ("not_found", "no node /openapi.json", false),
+            (nil, "there is no /x; /openapi.json lists all", true),
+            (nil, "unknown path /x; see /openapi.json", true), (nil, "there is no node x", false),
+        ] as [(String?, String, Bool)])
+    func `an unknown route is told by its subcode, or by a released node's words`(
+        subcode: String?, message: String, isUnknown: Bool
+    ) async throws {
+        let body = ErrorBody(code: "not_found", subcode: subcode, message: message)
+        #expect(try await error(404, body)?.isUnknownPath == isUnknown)
+    }
+
+    @Test(
+        arguments: [
+            ("no_input", "any words", true), ("conflict", "it waits for input files", false),
+            (nil, "the task's input was closed", true), (nil, "the session has ended", false),
+        ] as [(String?, String, Bool)])
+    func `a lost input is told by its subcode, or by a released node's words`(
+        subcode: String?, message: String, isLost: Bool
+    ) async throws {
+        let body = ErrorBody(code: "conflict", subcode: subcode, message: message)
+        #expect(try await error(409, body)?.isNoInput == isLost)
+    }
+
+    @Test(arguments: ["local_paths", "delete"])
+    func `a refusal of a new field is recognised although it has a subcode`(field: String)
+        async throws
+    {
+        let message = "unknown field spec.\(field); see /openapi.json"
+        let body = ErrorBody(code: "invalid", subcode: "invalid", message: message)
+        let refusal = try await error(400, body)
+        #expect(refusal?.lacksLocalPaths == (field == "local_paths"))
+        #expect(refusal?.lacksDelete == (field == "delete"))
     }
 }

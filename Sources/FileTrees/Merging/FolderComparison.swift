@@ -15,7 +15,7 @@ package final class FolderComparison {
         package var place = ""
         /// The topmost paths that were not sent, at or below which the task has replaced a file.
         package var unsent: [TreePath] = []
-        /// Earlier downloads in folders that were not sent, and that the task has made anew.
+        /// Earlier downloads in folders that were not sent, and that the task has created again.
         package var leftovers: [TreePath] = []
     }
 
