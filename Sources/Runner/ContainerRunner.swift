@@ -358,7 +358,7 @@ package final class ContainerRunner: @unchecked Sendable {
         case .perform(.signal(let signal)): runtime.processes.signal(paths, signal)
         case .perform(.stop(let own)): workers.stop(paths, chosen: own)
         case .perform(.noteEnd(let cause)): paths.note(cause)
-        case .perform(.kill): runtime.processes.endAll(paths)
+        case .perform(.kill): runtime.processes.endProgramFirst(paths)
         case .perform(.remove): remove(paths)
         case .perform(.removeLayer): work.emptyLayer(paths)
         case .perform(.removeLog):

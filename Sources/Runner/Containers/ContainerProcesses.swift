@@ -10,6 +10,8 @@ struct ContainerProcesses {
     private static let endRoundsMax = 200
     /// How often it is looked whether a process without an environment has one now.
     private static let namelessRoundsMax = 25
+    /// How many milliseconds a kill leaves the program's parent to pass the exit code on.
+    private static let parentRoundsMax = 1_000
 
     /// The processes of a container, without the first one of its namespace.
     func all(of paths: ContainerPaths) -> [pid_t] {
@@ -89,6 +91,22 @@ struct ContainerProcesses {
     func endWait(_ paths: ContainerPaths) {
         // `magpie-chunk` takes this signal for the order, if it is queued.
         if let parent = paths.parent { sigqueue(parent, SIGURG, sigval(sival_int: 0)) }
+    }
+
+    /// Kills the program, and then the rest once its parent has passed the exit code on.
+    ///
+    /// The stop signal may have ended the program a moment before, and that code stands.
+    func endProgramFirst(_ paths: ContainerPaths) {
+        if paths.wasStarted, let parent = paths.parent {
+            if paths.program == parent { endWait(paths) } else { signal(paths, SIGKILL) }
+            for _ in 0..<Self.parentRoundsMax {
+                guard ContainerProcess.lives(parent), !Files.exists(paths.heldExitFile) else {
+                    break
+                }
+                usleep(1_000)
+            }
+        }
+        endAll(paths)
     }
 
     /// Ends all processes of a container, those too that are stopped or frozen: the first

@@ -169,7 +169,8 @@ struct KeptWorkTripTests {
             holds checkpoint-*/state 1; [ "$(ls -A checkpoint-*)" = state ]
             client kill -s USR1 $id; client wait $id
             [ "$(client cp $id:state -)" = 3 ]
-            if shows $id '^Notice: .*lack'; then false; fi
+            [ "$(client status $id | grep -c '^Notice:')" = 1 ]
+            shows $id "^Notice: *files that were sent were deleted: 'gone'"
             """#)
     }
 

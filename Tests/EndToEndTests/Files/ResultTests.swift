@@ -257,6 +257,14 @@ struct ResultTests {
     @Test func `processes that are left behind finish their work`() async throws {
         try await run([
             FileScenario(
+                "a kill right after the stop signal leaves the program's code as it is",
+                #"""
+                for try in $(seq 10); do exits 143 client run --timeout 0.1s --grace 0 sleep infinity; done
+                id=$(client run -d --grace 0 sh -c 'trap "" TERM; echo up; sleep 600')
+                await logged $id up; client cancel $id; client wait $id || true
+                client status $id -o json | grep '"exit_code" *: *137'
+                """#),
+            FileScenario(
                 "in a task and in a chunk",
                 #"""
                 sorted='seq 1000000 > >(sort -rn >sorted$MAGPIE_ARRAY_INDEX.txt); exit $0'
