@@ -1,8 +1,8 @@
 // Starts the container monitor, or a whole daemon, in a mount namespace of its own.
 //
 //     magpie-launch [--nice] [--join PROCESS INODE] [--mappers NEWUIDMAP NEWGIDMAP]
-//                   [--own-users UIDS GIDS] [--hide DIR] [--pin SOURCE TARGET]… [--users DIR]
-//                   [--user-attributes] [--overlay LOWER UPPER WORK TARGET] [--inputs LOWERS UPPER WORK TARGET]
+//                   [--own-users UIDS GIDS] [--hide DIR] [--pin SOURCE TARGET]… [--cover SOURCE TARGET]
+//                   [--users DIR] [--user-attributes] [--overlay LOWER UPPER WORK TARGET] [--inputs LOWERS UPPER WORK TARGET]
 //                   [--stack LOWERS TARGET]… [--own-stack LOWERS TARGET]… [--nodes DIR]
 //                   [--node PATH 'MODE MAJOR MINOR UID GID']… -- PROGRAM ARGS…
 //     magpie-launch [--nice] [--detach] --here PROGRAM ARGS…
@@ -15,6 +15,7 @@
 // --hide covers a directory with an empty tmpfs: crun refuses hybrid cgroup hosts when it sees
 // controllers in the unified hierarchy. --pin makes TARGET, and mounts there what is at SOURCE, a path
 // without links: whoever has checked the path can rely on the target, whatever becomes of the path.
+// --cover does the same on a TARGET that exists, and follows no link there.
 // --overlay mounts the task's root file system; all of it vanishes with the namespace, so that nothing is
 // left to be unmounted. --users names a process by its directory in /proc, as whose namespace's users the
 // overlay's files appear: on the disk they have the numbers that are seen there. --user-attributes has
@@ -51,13 +52,13 @@ int fail(const char *operation, const char *subject) {
 }
 
 // Mounts what is at `source` at `target`, unless a link has come into the path.
-static int pin(const char *source, const char *target) {
+static int pin(const char *source, const char *target, bool makes_target) {
     struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_NO_SYMLINKS};
     struct stat status;
     int found = (int)syscall(SYS_openat2, AT_FDCWD, source, &how, sizeof how);
     if (found < 0 || fstat(found, &status) != 0) return fail("open", source);
-    int made = S_ISDIR(status.st_mode) ? mkdir(target, 0700) : mknod(target, S_IFREG | 0600, 0);
-    if (made != 0) return fail("create", target);
+    if (makes_target && (S_ISDIR(status.st_mode) ? mkdir(target, 0700) : mknod(target, S_IFREG | 0600, 0)) != 0)
+        return fail("create", target);
     int tree = (int)syscall(SYS_open_tree, found, "",
                             OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
     if (tree < 0) return fail("clone the mount of", source);
@@ -181,7 +182,7 @@ static int mount_inputs(struct users known, char **paths) {
 static int stack(int users, const char *folders, const char *target) {
     int status = users < 0 ? 0 : show_each_as(users, folders);
     if (status != 0) return status;
-    if (strchr(folders, ':') == NULL) return pin(folders, target);
+    if (strchr(folders, ':') == NULL) return pin(folders, target, true);
     char *options;
     if (asprintf(&options, "lowerdir=%s", folders) < 0 || mkdir(target, 0700) != 0 ||
         mount("overlay", target, "overlay", MS_RDONLY, options) != 0)
@@ -234,7 +235,10 @@ static int prepare(int argc, char **argv, int *index) {
                 return fail("mount a tmpfs over", words[1]);
             *index += 2;
         } else if (strcmp(words[0], "--pin") == 0 && left >= 2) {
-            status = pin(words[1], words[2]);
+            status = pin(words[1], words[2], true);
+            *index += 3;
+        } else if (strcmp(words[0], "--cover") == 0 && left >= 2) {
+            status = pin(words[1], words[2], false);
             *index += 3;
         } else if (strcmp(words[0], "--users") == 0 && left >= 1) {
             status = find_users(words[1], &users);

@@ -252,14 +252,16 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
         OptionSample(
             testDescription: "a local folder",
             request: #"""
-                {"command":["true"],"files":{},"local_paths":["/p"],"delete":true}
+                {"command":["true"],"files":{},"local_paths":["/p"],"delete":true,\#
+                "local_home":"/h","local_variables":["A=1"]}
                 """#,
             wire: #"""
-                LgEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABdBAECL3BeAQE=
+                OgEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABdBAECL3BeAQFfAwIvaGEFAQNBPTE=
                 """#,
             shown: #"""
                 {"command":["true"],"cpus":0.1,"delete":true,"files":{},"grace_seconds":10,\#
-                "local_paths":["/p"],"memory":67108864,"network":"none","on_partition":"rerun",\#
+                "local_home":"/h","local_paths":["/p"],"local_variables":["A=1"],\#
+                "memory":67108864,"network":"none","on_partition":"rerun",\#
                 "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
                 """#,
             line: #"""

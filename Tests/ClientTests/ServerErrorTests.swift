@@ -40,14 +40,14 @@ import Testing
         #expect(try await error(409, body)?.isNoInput == isLost)
     }
 
-    @Test(arguments: ["local_paths", "delete"])
+    @Test(arguments: ["local_paths", "local_home", "local_variables", "delete"])
     func `a refusal of a new field is recognised although it has a subcode`(field: String)
         async throws
     {
         let message = "unknown field spec.\(field); see /openapi.json"
         let body = ErrorBody(code: "invalid", subcode: "invalid", message: message)
         let refusal = try await error(400, body)
-        #expect(refusal?.lacksLocalPaths == (field == "local_paths"))
+        #expect(refusal?.lacksLocalFields == (field != "delete"))
         #expect(refusal?.lacksDelete == (field == "delete"))
     }
 }

@@ -9,7 +9,8 @@ import Testing
 @testable import Client
 
 /// Sending installed folders to a node that answers as the test says, and showing them.
-@Suite(.timeLimit(.minutes(30))) struct SoftwareUploadTests {
+@Suite(.enabled(if: !FakeHome.python.isEmpty, "needs /usr/bin/python3"), .timeLimit(.minutes(30)))
+struct SoftwareUploadTests {
     @Test(arguments: [400, 404, 409], [false, true])
     func `an older cluster refuses named folders before the upload, and runs without the others`(
         status: Int, isNamed: Bool
@@ -17,15 +18,14 @@ import Testing
         let home = try FakeHome()
         let run = try RunCommand.parse(
             ["--here"] + (isNamed ? ["--with-env"] : []) + [".venv/bin/python"])
-        let choice = try SoftwareChoice(
-            run.files, for: try run.spec(), in: "\(home.path)/project", variables: [:])
         try await FakeNode.run { _, _ in
             try FakeNode.refusal(status, "conflict")
         } _: { node, connection in
             do {
-                let plan = try await run.software(
-                    for: choice, command: [], BlobAPI(connection: connection))
-                #expect(plan == nil && !isNamed)
+                let plan = try await RunPlan(
+                    try run.spec(), run.files, in: "\(home.path)/project", variables: [:],
+                    refusal: BlobAPI(connection: connection).softwareRefusal)
+                #expect(plan.uploads.software == nil && plan.notices.count == 1 && !isNamed)
             } catch let failure as ClientFailure {
                 #expect(isNamed && failure.code == 125)
                 #expect(failure.message.contains(status == 409 ? "this node says" : "upgrade"))
@@ -39,10 +39,12 @@ import Testing
         async throws
     {
         let home = try FakeHome()
-        // Counts its starts, and makes the folder for bytecode.
-        try home.write("base/bin/python3", "#!/bin/sh\necho >>~/starts; /bin/mkdir -p \"$7\"")
+        // Counts how often it compiles, and makes the folder for bytecode.
+        try home.write(
+            "base/bin/python3",
+            "#!/bin/sh\n[ $1 = -I ] || exit; echo >>~/starts; /bin/mkdir -p \"$7\"")
         try home.write("base/conda-meta/history")
-        let plan = try home.software("--with ~/base true")
+        let plan = try await home.software("--with ~/base true")
         let caches = UploadCacheFolder(["HOME": home.path])
         while try SourceSurvey(plan.folders[0].sources).fingerprint == nil { await Task.yield() }
         let isLost = Mutex(false)
@@ -82,13 +84,13 @@ import Testing
     }
 
     @Test func `status shows the folders without their digests, and the options that send them`()
-        throws
+        async throws
     {
         let home = try FakeHome()
-        try home.write("base/bin/python")
+        try home.python(in: "base")
         try home.write("tool/run")
-        try home.venv("project/.venv", on: "~/base/bin/python")
-        let plan = try home.software("--here --with-env --with ~/tool true")
+        try home.venv("project/.venv", on: "~/base/bin/python3")
+        let plan = try await home.software("--here --with-env --with ~/tool true")
         let tree = FileTree(digest: BlobDigest(hashing: []), sizeBytes: 2_048, entryCount: 3)
         var request = SpecView(command: ["true"])
         request.software = plan.view(with: [tree, tree, tree])

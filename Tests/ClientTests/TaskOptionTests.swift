@@ -39,7 +39,10 @@ import Testing
         // `-t` takes the size of the terminal in which the tests run.
         if again.options.terminal != nil { again.options.terminal = spec.options.terminal }
         // `--here` takes the folder in which it runs.
-        if again.deletesLocally { again.localPaths = spec.localPaths }
+        if again.deletesLocally {
+            (again.localPaths, again.localHome) = (spec.localPaths, spec.localHome)
+            again.localVariables = spec.localVariables
+        }
         #expect(again == spec)
     }
 

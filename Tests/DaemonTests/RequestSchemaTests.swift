@@ -53,6 +53,8 @@ import Testing
         "checkpoint":"a","more_checkpoints":% | [] ["b","."] ["b","b","b","b","b","b","b","b","b","b","b","b","b","b","b"] null | ["/b"] [""] "b" ["b","b","b","b","b","b","b","b","b","b","b","b","b","b","b","b"]
         "more_checkpoints":% | [] null | ["b"]
         "local_paths":% | [] ["/a"] ["/a","/b","/c","/d"] null | ["a"] [""] ["/a","/b","/c","/d","/e"] "/a"
+        "local_home":% | "/a" null | "a" ""
+        "local_variables":% | ["a="] null | ["a"] ["="]
         "delete":% | true false null | 1
         "desk":% | true false null true,"checkpoint_every_seconds":5 | 1 false,"checkpoint_every_seconds":5 true,"array":{"indices":"1-2","chunk":2}
         "checkpoint":"a","checkpoint_every_seconds":% | 1 604800 null | 0.9 604801

@@ -122,11 +122,26 @@ struct OutboundNetworkTests {
         }
     }
 
+    @Test func `names resolve where the node's settings are a link to a file elsewhere`()
+        async throws
+    {
+        let link = #"""
+            mkdir "$0.$$" "$0.$$/upper" "$0.$$/work" && ln -s "$0" "$0.$$/upper/resolv.conf" &&
+            mount -t overlay -o "lowerdir=/etc,upperdir=$0.$$/upper,workdir=$0.$$/work" none /etc
+            """#
+        try await run(options: Self.allow, placingSettings: link) { cluster, _ in
+            let reply = try await cluster.nodes[0].client(
+                ["run", "--network", "outbound"] + Self.fetch + [Self.page])
+            #expect(reply.output == "hello\n", "\(reply.errors)")
+        }
+    }
+
     // MARK: Helpers
 
     /// Runs a node and the servers; `body` also gets the words that enter the node's namespaces.
     private func run(
-        options: [String], _ body: @escaping @Sendable (TestCluster, [String]) async throws -> Void
+        options: [String], placingSettings placing: String = #"mount --bind "$0" /etc/resolv.conf"#,
+        _ body: @escaping @Sendable (TestCluster, [String]) async throws -> Void
     ) async throws {
         let folder = FileManager.default.temporaryDirectory
             .appendingPathComponent("magpie-outbound-\(UUID().uuidString.prefix(8))")
@@ -142,7 +157,7 @@ struct OutboundNetworkTests {
             network.entrance(to: 0) + [
                 "/usr/bin/unshare", "--mount", "/bin/sh", "-c",
                 // Mounts are shared, as under systemd.
-                #"mount --bind "$0" /etc/resolv.conf && mount --make-rshared / && exec "$@""#,
+                placing + #" && mount --make-rshared / && exec "$@""#,
                 "\(folder.path)/resolver",
             ]
         let servers = [

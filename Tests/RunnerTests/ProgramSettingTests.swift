@@ -95,4 +95,13 @@ struct ProgramSettingTests {
             }
         }
     }
+
+    @Test func `a shell's locale that the node lacks becomes one with UTF-8`() async throws {
+        try await RunnerBench.run { (bench) async throws in
+            var spec = TaskSpec(command: ["sh", "-c", "echo $LANG $LC_TIME $LC_NAME"])
+            spec.environment = ["LANG=xx_XX.UTF-8", "LC_TIME=POSIX", "LC_NAME=xx_XX"]
+            spec.localVariables = Array(spec.environment[..<2])
+            #expect(try await bench.output(spec) == "C.UTF-8 POSIX xx_XX\n")
+        }
+    }
 }

@@ -62,4 +62,17 @@ import Testing
         #expect(routed.contains("OMPI_MCA_oob_tcp_if_include=eth1"))
         #expect(!routed.contains("OMPI_MCA_btl_tcp_if_include=eth1"))
     }
+
+    @Test(arguments: [
+        ("mpirun -np 2 ./a", 4), ("/usr/bin/mpiexec ./a", 1),
+        ("torchrun --nproc-per-node=4 a.py", 2),
+        ("python -m torch.distributed.run --nproc_per_node 16 a.py", 1), ("torchrun a.py", 8),
+        ("./a -n 2", 8), ("mpirun -np 0 ./a", 8),
+    ])
+    func `a launcher's processes share the threads`(command: String, count: Int) {
+        var spec = TaskSpec(command: command.split(separator: " ").map(String.init))
+        spec.resources.cpuMillis = 8_000
+        let settings = Set(ThreadCounts.settings(for: spec))
+        #expect(settings.isSuperset(of: ["OMP_NUM_THREADS=\(count)", "MKL_NUM_THREADS=\(count)"]))
+    }
 }

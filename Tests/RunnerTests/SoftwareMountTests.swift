@@ -88,4 +88,20 @@ struct SoftwareMountTests {
             }
         }
     }
+
+    @Test(arguments: ["/home/a", "/root"])
+    func `what was below the submitter's home is below the task's`(home: String) async throws {
+        try await RunnerBench.run { bench in
+            var spec = try task(
+                bench, "cd; .cache/tools/bin/tool; mkdir .cache/own; cat p/q/src/own",
+                at: "\(home)/.cache/tools")
+            (spec.localHome, spec.localPaths) = (home, ["\(home)/p/q"])
+            let mayBeOther = RootlessUser.current?.hasOtherUsers != false && home != "/root"
+            for user in [nil] + (mayBeOther ? ["77:88"] : []) {
+                spec.options.user = user
+                spec.command[2] = "set -e; " + spec.command[2]
+                #expect(try await bench.complete(spec).1 == ".cache/tools/bin/tool\nown\n")
+            }
+        }
+    }
 }

@@ -1,6 +1,5 @@
 import ControlAPI
 import Foundation
-import NIOCore
 import NIOHTTP1
 
 /// Names `--network outbound` when a task without a network seems to have failed for lack of one.
@@ -21,12 +20,6 @@ enum NetworkHint {
     ]
     /// A line with one of these is about a server in the task itself.
     private static let localNames = ["localhost", "//127.0.0.1", "to 127.0.0.1", "at \"127.0.0.1"]
-    /// How many of the last lines are looked at.
-    private static let lineCount = 30
-    /// How much of them is read, in bytes.
-    private static let sizeBytesMax = 256 << 10
-    /// How long the log may be silent; a hint is not worth a long wait.
-    private static let logWaitMax: Duration = .seconds(5)
 
     /// Whether output shows a failed name lookup, or a failed connection to another machine.
     static func isSuggested(by output: String) -> Bool {
@@ -40,15 +33,9 @@ enum NetworkHint {
         guard task.state == "failed", [nil, "none"].contains(task.spec?.container.network) else {
             return
         }
-        let member = task.array?.failedIndices.map { "_" + $0.prefix(while: \.isNumber) } ?? ""
-        var node = connection
-        node.silenceMax = logWaitMax
-        let path = "\(APIPaths.task(task.id + member))/logs?tail=\(lineCount)"
-        guard let body = try? await node.stream(path, accept: "application/octet-stream"),
-            let output = try? await body.collect(upTo: sizeBytesMax),
-            isSuggested(by: String(buffer: output)),
+        guard let output = await OutputTail.of(task, connection), isSuggested(by: output),
             // The view at the end of a log has no spec.
-            let whole = try? await node.ask(.GET, APIPaths.task(task.id), as: TaskView.self),
+            let whole = try? await connection.ask(.GET, APIPaths.task(task.id), as: TaskView.self),
             whole.spec?.container.network == "none"
         else { return }
         Output.error("client: \(text)")

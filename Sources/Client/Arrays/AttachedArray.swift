@@ -73,6 +73,7 @@ final class AttachedArray {
         interrupts.stop()
         try await reporting(code: 125) { try await reportFiles(of: ended) }
         let code = Attachment.Ending(hasGap: output.printer.hasGap).code(of: ended)
+        await submission.leftBehind?.show(for: ended, connection)
         await NetworkHint.show(for: ended, connection)
         if code == 0, LiveLine.isAvailable, let progress = ended.array {
             let time = ended.runTime(at: .now).map { " in \(DurationText.precise($0))" } ?? ""

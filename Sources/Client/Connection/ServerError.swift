@@ -25,8 +25,8 @@ struct ServerError: Error {
     /// Whether the node refuses the field of `--delete`, which is new in 0.4.0.
     var lacksDelete: Bool { message.contains("field spec.delete;") }
 
-    /// The same for the paths of the folder that is sent.
-    var lacksLocalPaths: Bool { message.contains("field spec.local_paths;") }
+    /// The same for those that describe the submitter's folder and shell.
+    var lacksLocalFields: Bool { message.contains("field spec.local_") }
 
     private func wasWorded(_ words: String) -> Bool { subcode == nil && message.contains(words) }
 }
@@ -47,4 +47,11 @@ extension Connection {
             throw ClientFailure(upgradeAdvice(for: action))
         }
     }
+}
+
+extension SpecView {
+    /// Whether it has a field of `ServerError.lacksLocalFields`; a task also runs without them.
+    var hasLocalFields: Bool { localPaths != nil || localHome != nil || localVariables != nil }
+
+    mutating func dropLocalFields() { (localPaths, localHome, localVariables) = (nil, nil, nil) }
 }

@@ -6,7 +6,7 @@ import Model
 struct FileSelection {
     /// What the user asked for.
     enum Request: Sendable {
-        /// Everything; the top-level `.git` only if one of these patterns names it.
+        /// Everything; the top-level `.git` only if a pattern names it, and bytecode only with patterns.
         case all(patterns: [String])
         /// A file, a folder or a glob, as `client cp` takes it.
         case path(String)
@@ -31,6 +31,8 @@ struct FileSelection {
 
     /// Whether the tree is a checkpoint with marks, which are no files of the task.
     private var hasMarks = false
+    /// Bytecode holds the task's paths, so tracebacks at home would show no source.
+    private var omitsBytecode = false
     private var globs: DownloadGlobs?
     /// The folders that match a glob or lead to a match.
     private var folders: Set<TreePath> = []
@@ -48,6 +50,7 @@ struct FileSelection {
         switch request {
         case .all(let patterns):
             includesGit = patterns.contains(where: FileSelection.namesGit)
+            omitsBytecode = patterns.isEmpty
             namedPaths = try DownloadGlobs(patterns).literalPaths
             try collect(manifest, source)
         case .path(let text):
@@ -93,11 +96,11 @@ struct FileSelection {
     }
 
     private func isHidden(_ path: TreePath) -> Bool {
-        isMark(path) || !includesGit && FileSelection.isInGit(path)
+        isNoResult(path) || !includesGit && FileSelection.isInGit(path)
     }
 
-    private func isMark(_ path: TreePath) -> Bool {
-        hasMarks && CheckpointMarks.folder.contains(path)
+    private func isNoResult(_ path: TreePath) -> Bool {
+        hasMarks && CheckpointMarks.folder.contains(path) || omitsBytecode && path.isBytecode
     }
 
     /// Selects what `subpath` leads to, or the matches of a glob that goes on from there.
@@ -122,7 +125,7 @@ struct FileSelection {
             while parents.last?.contains(entry.path) == false { parents.removeLast() }
             if entry.kind == .folder { parents.append(entry.path) }
             if CheckpointMarks.begin(at: entry) { hasMarks = true }
-            guard !isMark(entry.path) else { return }
+            guard !isNoResult(entry.path) else { return }
             guard globs?.matches(entry.path, isFolder: entry.kind == .folder) != false else {
                 return
             }

@@ -35,12 +35,15 @@ struct UploadPlan: Sendable {
         _ files: FileArguments, for spec: SpecView, beside software: SoftwarePlan? = nil,
         in folder: String = "."
     ) throws {
-        (command, self.software) = (spec.command, software)
+        (command, self.software) = (
+            spec.command, software?.folders.isEmpty == false ? software : nil
+        )
         if let program = software?.program { command[0] = program }
         let checkpoints = try LocalCheckpoints(for: spec)
         if files.here {
             sources = [PackSource(path: folder, usesIgnoreRules: true)]
             sources[0].keptFolders = checkpoints.keptFolders
+            sources[0].moduleFolders = software?.moduleFolders ?? []
             sources[0].ignoreContext = IgnoreContext(
                 environment: ProcessInfo.processInfo.environment
             ) { Output.error("client: \($0)") }
@@ -79,6 +82,18 @@ struct UploadPlan: Sendable {
     var mirrorsFolder: Bool {
         let folder = LocalPath(".").resolved
         return sources.contains { $0.destination.isRoot && LocalPath($0.path).resolved == folder }
+    }
+
+    /// Whether nothing is sent to a path in `/work`.
+    func lacks(_ name: String) -> Bool {
+        guard let path = try? TreePath(name),
+            software?.takenPaths.contains(where: { $0.contains(path) }) != true
+        else { return false }
+        do {
+            return try occupant(of: path) == nil
+        } catch {
+            return false
+        }
     }
 
     /// Adds the script of a command such as `python3 train.py`, unless the uploads have its path.

@@ -219,7 +219,9 @@ struct StatusPage {
             ("Copy with", canCopy ? command("cp", "\(shortID):", "results/") : nil),
         ]
         let sent: [Field] = [("Files sent", files.inputs.map(StatusPage.size))]
-        return sent + softwareFields + fields + notices + remarks
+        let variables = (task.spec?.localVariables ?? []).map(RunLine.quoted)
+        return sent + softwareFields + [("Variables", variables.joined(separator: " "))] + fields
+            + notices + remarks
             + missingFiles.flatMap(findingFields)
     }
 
@@ -252,8 +254,11 @@ struct StatusPage {
     }
 
     static func size(_ tree: TreeView) -> String {
-        let entries = tree.entries == 1 ? "1 entry" : "\(tree.entries) entries"
-        return "\(UsageText.bytes(tree.sizeBytes)) in \(entries)"
+        size(bytes: tree.sizeBytes, entries: tree.entries)
+    }
+
+    static func size(bytes: UInt64, entries: UInt64) -> String {
+        "\(UsageText.bytes(bytes)) in \(entries == 1 ? "1 entry" : "\(entries) entries")"
     }
 
     var shortID: String { CompactTaskTable.shortID(task.id) }

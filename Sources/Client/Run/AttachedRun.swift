@@ -52,6 +52,7 @@ struct AttachedRun {
         guard let ended = ending.task else { return }
         let code = ending.code(of: ended)
         if let cause = submission.explanation(for: ended) { Output.error("client: \(cause)") }
+        await submission.leftBehind?.show(for: ended, connection)
         await NetworkHint.show(for: ended, connection)
         await waitForSecondCopy(of: ended)
         throw ExitCode(code == 0 ? fileCode ?? 0 : code)

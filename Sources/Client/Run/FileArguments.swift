@@ -37,8 +37,8 @@ struct FileArguments: ParsableArguments {
     @Flag(
         help: ArgumentHelp(
             "Send the active virtual or conda environment, or else .venv, with its Python and its "
-                + "editable installs. Automatic with --here if the command runs from an "
-                + "environment in the current folder."))
+                + "editable installs. With --here, the one that the command resolves into goes "
+                + "without this option."))
     var withEnv = false
     @Flag(help: "Do not send an environment automatically.")
     var withoutEnv = false

@@ -10,6 +10,8 @@ struct FileSubmission {
     private let api: BlobAPI
     private let plan: UploadPlan
     private let files: FileArguments
+    /// Explains a failure afterwards.
+    var leftBehind: LeftBehind?
     /// The entries of an array, which are uploaded too.
     let entries: EntryList?
     /// The request as it is without the files.
@@ -78,10 +80,6 @@ struct FileSubmission {
                 async let software = folders?.run()
                 let inputs = plan.sources.isEmpty ? nil : try await send(caches, notices)
                 request.spec.software = try await software
-                if let variables = plan.software?.variables, !variables.isEmpty {
-                    // The user's own come later, and so outrank these.
-                    request.spec.environment = variables + (plain.spec.environment ?? [])
-                }
                 request.spec.command = plan.command
                 request.spec.files = FilesView(
                     inputs: inputs.map { TreeView($0) }, download: plain.spec.files?.download,
@@ -109,9 +107,9 @@ struct FileSubmission {
         } catch let failure as ClientFailure where failure.refusal?.lacksDelete == true {
             throw ClientFailure(api.connection.upgradeAdvice(for: "apply --delete"), code: 125)
         } catch let failure as ClientFailure
-            where failure.refusal?.lacksLocalPaths == true && request.spec.localPaths != nil
+            where failure.refusal?.lacksLocalFields == true && request.spec.hasLocalFields
         {
-            request.spec.localPaths = nil
+            request.spec.dropLocalFields()
             return try await submit()
         } catch let failure as ClientFailure where failure.refusal?.lacksArrays == true {
             let advice = api.connection.upgradeAdvice(for: "run arrays or dependencies")
@@ -154,13 +152,10 @@ struct FileSubmission {
         }
     }
 
-    /// Says what was not sent, if the task may have failed for lack of it.
+    /// Says why the program was not sent, if the task has failed for lack of it.
     func explanation(for task: TaskView) -> String? {
         guard let omission, OutcomeReason(task.reason).isProgramMissing(exitCode: task.exitCode)
-        else {
-            return LeftBehind(environment: plan.omittedEnvironment, sources: plan.sources)
-                .hint(for: task)
-        }
+        else { return nil }
         return "\(plan.command[0]) could not be sent along: \(omission)"
     }
 

@@ -20,8 +20,9 @@ struct RunCommand: AsyncParsableCommand {
             with 'client cp'. With --here and --publish or --tty, files that are saved also come \
             back while the task runs, and its next attempt starts with them.
 
-            With --with or --with-env, installed folders such as a Python environment go along. \
-            They are sent once, and nothing is installed on the nodes.
+            With --here, the Python or R environment that the command resolves into goes along, \
+            and so do your locale and time zone. --with and --with-env send other installed \
+            folders. They are sent once, and nothing is installed on the nodes.
 
             With --array or --each-line the command runs many times, as the members of one array. \
             Each member's output is printed whole when its chunk has ended. The exit code is 1 if \
@@ -39,7 +40,7 @@ struct RunCommand: AsyncParsableCommand {
               client run echo hello
               client run ./job.sh --fast
               client run --here make test
-              client run --here --with-env python train.py
+              client run --here --dry-run python train.py
               client run -d --here --checkpoint ckpt python train.py
               client run --upload data/ --download 'out/*.csv' ./train.py
               client run -d --name build --here --cpus 2 --memory 1G make -j2
@@ -66,6 +67,8 @@ struct RunCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "Write the task ID to this file as soon as the task is accepted.", valueName: "file"))
     var idFile: String?
+    @Flag(help: "Print what would be sent, its size and the variables, and submit nothing.")
+    var dryRun = false
     @Option(help: .pull)
     var pull: PullPolicy?
     @Option(help: .ack)
@@ -83,6 +86,8 @@ struct RunCommand: AsyncParsableCommand {
 
     /// The ID for the task, if the caller has drawn one; it is no option.
     var chosenID: String?
+    /// Whether it is a Slurm job, which has its own rules for variables; it is no option.
+    var isJob = false
 
     func run() async throws {
         // What follows no known option counts as the command, a wish for help too.
@@ -90,6 +95,7 @@ struct RunCommand: AsyncParsableCommand {
             throw CleanExit.helpRequest(self)
         }
         try await reporting(code: 125) {
+            guard !dryRun else { return try await describe() }
             let connection = try Connection(common.node)
             var spec = try spec()
             let terminal = try terminal()
@@ -148,12 +154,8 @@ struct RunCommand: AsyncParsableCommand {
         if let hint = array.hint(for: spec.command) { Output.error("client: \(hint)") }
         if let hint = JobScript.hint(for: spec.command) { Output.error("client: \(hint)") }
         let api = BlobAPI(connection: connection)
-        let choice = try SoftwareChoice(
-            files, for: spec, in: LocalPath(".").resolved ?? "/",
-            variables: ProcessInfo.processInfo.environment)
-        let software = try await software(for: choice, command: spec.command, api)
-        var plan = try UploadPlan(files, for: spec, beside: software)
-        plan.omittedEnvironment = choice.omitted
+        let plan = try await RunPlan(
+            spec, files, choosesVariables: !isJob, refusal: api.softwareRefusal)
         for notice in plan.notices { Output.error("client: \(notice)") }
         if let image = task.image {
             try await ImagePull(connection: connection).prepare(image, pull ?? .missing)
@@ -161,35 +163,19 @@ struct RunCommand: AsyncParsableCommand {
         // Before any file is read: files that change after the ID's time are not overwritten.
         let id = chosenID ?? Self.newID()
         var submission = FileSubmission(
-            SubmitRequest(id: id, spec: spec, ack: ack), plan, files, entries: entries, to: api)
+            SubmitRequest(id: id, spec: plan.spec, ack: ack), plan.uploads, files, entries: entries,
+            to: api)
+        submission.leftBehind = plan.leftBehind
         try await submission.upload(caches: UploadCacheFolder())
         return (id, submission)
     }
 
-    /// Plans the installed folders; an older cluster runs the task without one that nobody asked for.
-    func software(for choice: SoftwareChoice, command: [String], _ api: BlobAPI) async throws
-        -> SoftwarePlan?
-    {
-        guard let first = choice.folders.first else { return nil }
-        if let refusal = try await api.softwareRefusal() {
-            guard !files.namesSoftware else {
-                var failure = ClientFailure(refusal, code: 125)
-                failure.consequence = "no task was submitted"
-                throw failure
-            }
-            Output.error("client: the environment \(first) is not sent: \(refusal)")
-            return nil
-        }
-        do {
-            let plan = try SoftwarePlan(
-                choice, command: command, variables: ProcessInfo.processInfo.environment)
-            for warning in plan.warnings { Output.error("client: \(warning)") }
-            return plan
-        } catch let error as InvalidInput {
-            let way = files.namesSoftware ? "" : "; to run without it, add --without-env"
-            let folders = choice.folders.joined(separator: ", ")
-            throw ClientFailure(run: "cannot send \(folders): \(error.cause)\(way)")
-        }
+    /// Prints what the run would take from this machine; asks no node.
+    private func describe() async throws {
+        let spec = try spec()
+        let plan = try await RunPlan(spec, files)
+        for notice in plan.notices { Output.error("client: \(notice)") }
+        for line in try plan.lines(own: spec.environment ?? []) { Output.line(line) }
     }
 
     /// Says that a file on standard input does not reach the task; a loop that reads it is past its start.

@@ -113,6 +113,9 @@ struct RunLine {
             spec.checkpointEverySeconds = nil
         }
         if spec.nodes != nil { spec.container.network = defaults.container.network }
+        // `--here` and `--with` choose these again.
+        let chosen = (spec.localVariables ?? []).compactMap { $0.keyAndValue?.key }
+        spec.environment?.removeAll { chosen.contains($0.keyAndValue?.key ?? $0) }
         // `-i` implies `--restart never`.
         if spec.stdin == true { spec.restart = nil }
         return spec

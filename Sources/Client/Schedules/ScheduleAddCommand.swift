@@ -117,8 +117,7 @@ struct ScheduleAddCommand: AsyncParsableCommand {
         try await ScheduleAPI(connection: connection).check(cron: request.cron, zone: zone)
         let (id, submission) = try await run.prepare(request.spec, connection)
         (request.id, request.spec) = (id, try submission.uploadedSpec())
-        let reply = try await Submission(connection: connection, schedule: request)
-            .submit(expecting: AddScheduleReply.self)
+        let reply = try await Self.submit(request, connection)
         if let notice = reply.notice { Output.error("client: \(notice)") }
         let origin =
             localZone == nil ? "this machine's has no IANA name" : "this machine's"
@@ -127,6 +126,21 @@ struct ScheduleAddCommand: AsyncParsableCommand {
                 + "; first run: \(ScheduleText.time(reply.schedule.nextRun, now: .now) ?? "unknown")"
         )
         Output.line(reply.schedule.id)
+    }
+
+    private static func submit(_ request: AddScheduleRequest, _ connection: Connection) async throws
+        -> AddScheduleReply
+    {
+        do {
+            return try await Submission(connection: connection, schedule: request)
+                .submit(expecting: AddScheduleReply.self)
+        } catch let failure as ClientFailure
+            where failure.refusal?.lacksLocalFields == true && request.spec.hasLocalFields
+        {
+            var older = request
+            older.spec.dropLocalFields()
+            return try await submit(older, connection)
+        }
     }
 
     /// The parser takes an option that it does not know for the command.

@@ -1,18 +1,7 @@
 import Foundation
 
-/// Reads the JSON files that installers leave in an environment; a damaged one says nothing.
+/// Reads the JSON files that conda leaves in an environment; a damaged one says nothing.
 enum InstallRecords {
-    /// The source folder of an editable install, given its `.dist-info`.
-    ///
-    /// Source: PEP 610, "Recording the Direct URL Origin of installed distributions".
-    static func editableSource(in distribution: String) -> String? {
-        let record = object(in: "\(distribution)/direct_url.json")
-        guard (record["dir_info"] as? [String: Any])?["editable"] as? Bool == true,
-            let url = record["url"] as? String, url.hasPrefix("file:///")
-        else { return nil }
-        return String(url.dropFirst("file://".count)).removingPercentEncoding
-    }
-
     /// The variables of a conda environment's packages, and of `conda env config vars`.
     static func variables(of prefix: String) -> [String: String] {
         let tables =

@@ -1,49 +1,137 @@
 import ControlAPI
 import FileTrees
+import Glibc
+import Model
 
-/// Says which option sends what a failed task may have missed.
+/// Names what a failed task has missed, and the option that sends it.
+///
+/// It goes by evidence: the task's last lines say that something was not found, and this machine had it.
 struct LeftBehind: Sendable {
-    /// The absolute path of an environment that was not sent.
-    var environment: String?
-    /// The uploads, among which `--here` is the one with ignore rules.
-    var sources: [PackSource] = []
+    let plan: UploadPlan
+    /// The absolute path of the folder that the task was submitted from.
+    let folder: String
+    let variables: [String: String]
+    /// Whether the user has chosen files for the task; otherwise only an environment is named.
+    let hasFiles: Bool
 
-    /// How many folders the line names.
-    private static let folderCountMax = 3
+    /// What programs print about something that is not there, in lower case.
+    private static let signs = [
+        "no such file", "not found", "not exist", "cannot open", "can't open", "could not open",
+        "unable to open", "cannot find", "no rule to make target", "no module named",
+    ]
 
-    /// One line; `nil` if nothing was left behind, or the task has ended for another reason.
-    func hint(for task: TaskView) -> String? {
-        // 125 is Magpie's own failure, and higher codes than 127 are signals and limits.
-        guard task.state == "failed", let code = task.exitCode, (1...127).contains(code),
-            code != 125, !task.outOfMemory
-        else { return nil }
-        let all = ignoredFolders(for: task.command)
-        let folders = all.prefix(Self.folderCountMax).map {
-            RunLine.quoted($0.hasPrefix("-") ? "./\($0)" : $0)
-        }
-        var things = environment.map { ["the environment \(RunLine.quoted($0))"] } ?? []
-        if !folders.isEmpty {
-            let more = all.count > folders.count ? " and \(all.count - folders.count) more" : ""
-            things.append(
-                "the ignored folder\(all.count > 1 ? "s" : "") "
-                    + folders.joined(separator: ", ") + more)
-        }
-        guard !things.isEmpty else { return nil }
-        let options = (environment == nil ? [] : ["--with-env"]) + folders.map { "--upload \($0)" }
-        let (verb, object) = options.count > 1 ? ("were", "them") : ("was", "it")
-        return
-            "\(things.joined(separator: " and ")) \(verb) not sent; if the task needs \(object), "
-            + "add: \(options.joined(separator: " "))"
+    /// Prints the hint if it applies to a task that has ended, or to an array's first failed member.
+    func show(for task: TaskView, _ connection: Connection) async {
+        guard task.state == "failed", !task.outOfMemory, hasFiles || plan.omittedEnvironment != nil
+        else { return }
+        let output = "\(await OutputTail.of(task, connection) ?? "")\n\(task.reason)"
+        let start = TreeDownload.nanoseconds(of: task.id) ?? .max
+        if let hint = hint(for: output, since: start) { Output.error("client: \(hint)") }
     }
 
-    /// Those that the command mentions come first.
-    private func ignoredFolders(for command: [String]) -> [String] {
-        guard let here = sources.first(where: \.usesIgnoreRules),
-            let found = try? UnsentFolders.below(here.path, sentBy: sources)
-        else { return [] }
-        let names = found.filter { path in !here.omittedPaths.contains { $0.contains(path) } }
-            .map(\.description)
-        let mentioned = names.filter { name in command.contains { $0.contains(name) } }
-        return mentioned + names.filter { !mentioned.contains($0) }
+    /// One line for the output of a task that was submitted at this time, since 1970.
+    func hint(for output: String, since nanoseconds: Int64) -> String? {
+        for line in output.split(whereSeparator: \.isNewline).reversed() {
+            guard let (thing, option) = find(in: String(line), since: nanoseconds) else { continue }
+            return "\(thing) was not sent; to send it, add: \(option)"
+        }
+        return nil
+    }
+
+    private func find(in line: String, since start: Int64) -> (thing: String, option: String)? {
+        let lower = line.lowercased()
+        if lower.contains("huggingface"), lower.contains("cache") { return modelCache }
+        guard Self.signs.contains(where: lower.contains) else { return nil }
+        for name in Self.names(in: line) {
+            let isProgram = ["not found", "command not found"].contains {
+                line.contains("\(name): \($0)")
+            }
+            if let path = plan.omittedEnvironment,
+                isProgram
+                    ? LocalPath("\(path)/bin/\(name)").type != nil : has(path, name, in: lower)
+            {
+                return ("the environment \(RunLine.quoted(path))", "--with-env")
+            }
+            let searched = isProgram ? "PATH" : name.contains(".so") ? "LD_LIBRARY_PATH" : ""
+            let folders = name.contains("/") ? [] : variables[searched]?.fields(separatedBy: ":")
+            let paths = (folders ?? []).map { "\($0)/\(name)" } + localPaths(of: name)
+            guard hasFiles,
+                let path = paths.first(where: { Self.existed($0, at: start, in: folder) }),
+                let found = option(for: LocalPath(path, in: folder).path)
+            else { continue }
+            return found
+        }
+        return nil
+    }
+
+    /// What a line has in quotes, and its words that look like paths or stand before a colon.
+    private static func names(in line: String) -> [String] {
+        let quoted = line.split(omittingEmptySubsequences: false, whereSeparator: "'\"‘’`".contains)
+            .enumerated().filter { !$0.offset.isMultiple(of: 2) }.map(\.element)
+        let words = line.split(whereSeparator: { $0.isWhitespace || "'\"‘’`()[],".contains($0) })
+            .filter { $0.hasSuffix(":") || $0.dropLast().contains(where: "./".contains) }
+            .map { $0.last == ":" || $0.last == "." ? $0.dropLast() : $0 }
+        return (quoted + words.reversed()).filter { !$0.isEmpty }.map(String.init).distinct
+    }
+
+    /// The paths on this machine that a path of the container may stand for.
+    private func localPaths(of name: String) -> [String] {
+        let (path, names) = (LocalPath(name), LocalPath(name).names)
+        guard name.isAbsolutePath else { return path.namesInsideFolder == nil ? [] : [name] }
+        let homeCount = ["root": 1, "home": 2][names.first ?? ""]
+        let inHome = homeCount.flatMap { count in
+            variables["HOME"].map { ([$0] + names.dropFirst(count)).joined(separator: "/") }
+        }
+        return (name.lies(in: TaskFiles.directory) ? [path.below(TaskFiles.directory)] : [])
+            + [name] + [inHome].compactMap { $0 }
+    }
+
+    /// What the task has made is newer.
+    private static func existed(_ path: String, at nanoseconds: Int64, in folder: String) -> Bool {
+        var status = stat()
+        return stat(LocalPath(path, in: folder).path, &status) == 0
+            && Int64(status.st_ctim.tv_sec) * 1_000_000_000 + Int64(status.st_ctim.tv_nsec)
+                < nanoseconds
+    }
+
+    /// How to send an absolute path; `nil` if the task has it.
+    private func option(for path: String) -> (thing: String, option: String)? {
+        guard let real = LocalPath(path).resolved, plan.software?.sends(real) != true
+        else { return nil }
+        if path.lies(in: folder) {
+            let names = LocalPath(LocalPath(path).below(folder)).namesInsideFolder ?? []
+            let tops = names.indices.map { names[...$0].joined(separator: "/") }
+            guard let top = tops.first(where: plan.lacks) else { return nil }
+            let word = RunLine.quoted(top.hasPrefix("-") ? "./\(top)" : top)
+            let isEnvironment = PythonEnvironment(at: "\(folder)/\(top)") != nil
+            return (word, "\(isEnvironment ? "--with" : "--upload") \(word)")
+        }
+        let wanted = LocalPath(real).type == S_IFDIR ? path : LocalPath(path).parent.path
+        guard !SoftwareLayout(project: nil).isSystem(real), SoftwareView.isFree(wanted),
+            !folder.lies(in: wanted), variables["HOME"]?.lies(in: wanted) != true
+        else { return nil }
+        return (RunLine.quoted(path), "--with \(RunLine.quoted(wanted))")
+    }
+
+    /// Whether a line is about a module, and an environment has that.
+    private func has(_ environment: String, _ module: String, in line: String) -> Bool {
+        guard line.contains("no module named"),
+            let python = PythonEnvironment(at: environment)?.interpreter
+        else { return false }
+        let script = "import importlib.util as u, sys; sys.exit(not u.find_spec(sys.argv[1]))"
+        let top = String(module.prefix { $0 != "." })
+        let run = try? LocalProgram(running: [python, "-IBc", script, top], environment: variables)
+        return run?.code == 0
+    }
+
+    /// Hugging Face's libraries do not say where they have looked.
+    private var modelCache: (thing: String, option: String)? {
+        let caches = variables["XDG_CACHE_HOME"] ?? "\(variables["HOME"] ?? "")/.cache"
+        let top = variables["HF_HOME"] ?? "\(caches)/huggingface"
+        let hub = variables["HF_HUB_CACHE"] ?? "\(top)/hub"
+        guard hasFiles, LocalPath(hub).entries.contains(where: { $0.contains("--") }),
+            option(for: hub) != nil
+        else { return nil }
+        return option(for: hub.lies(in: top) ? top : hub)
     }
 }

@@ -5,16 +5,48 @@ import Glibc
 struct LocalCommand {
     /// The absolute path of its program, and then of those that `env` or a `#!` line starts.
     private(set) var programs: [String] = []
-    /// The absolute path of `uv`, if one of them is `uv run`.
+    /// The absolute path of `uv`, if the command starts `uv run`.
     private(set) var uv: String?
+    /// The programs that are named to a launcher or a shell, or in the folder's scripts and Makefile.
+    private(set) var mentioned: [String] = []
 
     /// As much of a `#!` line as Linux reads.
     private static let lineSizeBytesMax = 256
     /// How many programs may start each other.
     private static let programCountMax = 5
+    /// How many different words of a command and its scripts are looked up.
+    private static let wordCountMax = 2_000
+    private static let scriptSizeBytesMax = 256 << 10
+    private static let shells: Set = ["sh", "bash", "dash", "zsh", "ksh"]
+    /// Programs that start one of their arguments.
+    private static let wrappers: Set = [
+        "mpirun", "mpiexec", "time", "timeout", "nice", "nohup", "stdbuf", "taskset", "numactl",
+        "xargs", "parallel", "xvfb-run",
+    ]
 
     /// Follows a command from the absolute `folder`.
     init(_ command: [String], in folder: String, searchPath: [String]) {
+        follow(command, in: folder, searchPath: searchPath)
+        var (pending, seen) = (
+            Self.wordsToRun(by: programs, command, in: folder)[...], Set<String>()
+        )
+        while seen.count < Self.wordCountMax, let word = pending.popFirst() {
+            // A script that activates an environment runs its Python.
+            let name = word.hasSuffix("/bin/activate") ? "\(word.dropLast(8))python" : word
+            let words = name == "uv" && pending.first == "run" ? [name, "run"] : [name]
+            guard seen.insert(words.joined(separator: " ")).inserted else { continue }
+            let inner = LocalCommand(only: words, in: folder, searchPath: searchPath)
+            uv = uv ?? inner.uv
+            mentioned += inner.programs
+            pending += Self.wordsToRun(by: inner.programs, [], in: folder)
+        }
+    }
+
+    private init(only command: [String], in folder: String, searchPath: [String]) {
+        follow(command, in: folder, searchPath: searchPath)
+    }
+
+    private mutating func follow(_ command: [String], in folder: String, searchPath: [String]) {
         var words = command[...]
         while programs.count < Self.programCountMax, let word = words.popFirst(),
             let program = Self.find(word, in: folder, searchPath: searchPath)
@@ -39,6 +71,31 @@ struct LocalCommand {
         }
     }
 
+    /// The words of arguments, scripts and Makefile that these programs may take for commands.
+    private static func wordsToRun(by programs: [String], _ command: [String], in folder: String)
+        -> [String]
+    {
+        let names = Set(programs.compactMap { LocalPath($0).name })
+        let (isShell, isMake) = (!names.isDisjoint(with: shells), names.contains("make"))
+        // A version manager's stand-in is a script too, but passes its arguments on.
+        guard isShell || isMake || !names.isDisjoint(with: wrappers),
+            !programs.contains(where: { LocalPath($0).parent.name == "shims" })
+        else { return [] }
+        var files = isMake ? ["GNUmakefile", "makefile", "Makefile"] : []
+        if isShell {
+            files += programs.filter { $0.lies(in: folder) }
+            files += command.dropFirst().filter { $0.hasSuffix(".sh") || $0 == command.last }
+        }
+        let scripts = files.compactMap {
+            LocalPath($0, in: folder).content(sizeBytesMax: scriptSizeBytesMax)
+        }.filter { !$0.contains(0) }
+        let lines = (command.dropFirst().map { Array($0.utf8) } + scripts)
+            .flatMap { $0.split(separator: UInt8(ascii: "\n")) }
+        return lines.filter { $0.first { $0 > UInt8(ascii: " ") } != UInt8(ascii: "#") }
+            .flatMap { $0.split(whereSeparator: " \t\r\"'`;|&<>(){}=:@$,".utf8.contains) }
+            .map { String(decoding: $0.drop { $0 == UInt8(ascii: "-") }, as: UTF8.self) }
+    }
+
     /// The absolute path of the program that a shell would start for a word.
     static func find(_ word: String, in folder: String, searchPath: [String]) -> String? {
         let candidates =
@@ -46,5 +103,13 @@ struct LocalCommand {
         return candidates.lazy.map { LocalPath($0, in: folder) }.first {
             $0.type == S_IFREG && access($0.path, X_OK) == 0
         }?.path
+    }
+
+    /// Whether a program's name is that of a Python, such as `python3.12`.
+    static func isPython(_ program: String) -> Bool {
+        let name = LocalPath(program).name ?? ""
+        let version = name.drop(while: \.isLetter)
+        return ["python", "pypy"].contains(name.dropLast(version.count))
+            && version.allSatisfy { $0.isNumber || $0 == "." }
     }
 }

@@ -6,12 +6,31 @@ import Glibc
 struct SoftwareFolder: Sendable {
     /// A local folder or file that a task needs.
     struct Part: Sendable {
+        enum Kind {
+            /// A folder that goes as it is.
+            case plain
+            /// A folder that an installer has filled, perhaps with links into its cache.
+            case installed
+            /// The source of an editable install, which is sent as `--here` would.
+            case source
+            /// A file that goes without the rest of its folder.
+            case file
+        }
+
         /// Its real path.
         let path: String
+        var kind = Kind.plain
         /// The Python that imports from it.
         var interpreter: String?
-        /// Whether it is the source of an editable install, which is sent as `--here` would.
-        var isSource = false
+        /// The real paths in it that stay behind.
+        var omitted: [String] = []
+
+        /// The folder that is mounted for it.
+        var top: String { kind == .file ? LocalPath(path).parent.path : path }
+
+        func contains(_ real: String) -> Bool {
+            real.lies(in: path) && !omitted.contains(where: real.lies(in:))
+        }
     }
 
     /// Its real path.
@@ -26,26 +45,32 @@ struct SoftwareFolder: Sendable {
     private static let condaStores = ["pkgs", "envs"]
 
     /// Gathers those of the parts that lie at or below `path`.
-    init(at path: String, place: String, parts all: [Part], rules: IgnoreContext) throws {
+    init(
+        at path: String, place: String, parts all: [Part], of needs: SoftwareNeeds,
+        rules: IgnoreContext
+    ) throws {
         let parts = all.filter { $0.path.lies(in: path) }
         (self.path, self.place) = (path, place)
         interpreter = parts.lazy.compactMap(\.interpreter).first
         for part in parts {
             // Ignore rules add nothing to a folder that goes whole, or by those of an outer one.
             let isCovered = parts.contains {
-                part.path.lies(in: $0.path) && ($0.path != part.path || !$0.isSource)
+                $0.contains(part.path) && ($0.path != part.path || $0.kind != .source)
             }
-            guard !(part.isSource && isCovered), !sources.contains(where: { $0.path == part.path })
+            guard !(part.kind == .source && isCovered),
+                !sources.contains(where: { $0.path == part.path })
             else { continue }
             var source = PackSource(
                 path: part.path, destination: try destination(of: part.path),
-                usesIgnoreRules: part.isSource)
-            if part.isSource { source.ignoreContext = rules }
-            if PythonEnvironment(at: part.path)?.kind == .conda {
-                source.omittedPaths = try Self.condaStores.map {
-                    try destination(of: "\(part.path)/\($0)")
-                }
+                usesIgnoreRules: part.kind == .source)
+            if part.kind == .source {
+                (source.ignoreContext, source.moduleFolders) = (rules, needs.moduleFolders)
             }
+            if part.kind == .installed { source.keptLinkTargets = needs.linkTargets }
+            let isConda = PythonEnvironment(at: part.path)?.kind == .conda
+            let stores = isConda ? Self.condaStores.map { "\(part.path)/\($0)" } : []
+            source.omittedPaths = try (stores + part.omitted).filter { $0.lies(in: part.path) }
+                .map(destination)
             sources.append(source)
         }
     }

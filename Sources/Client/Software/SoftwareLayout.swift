@@ -12,7 +12,7 @@ struct SoftwareLayout {
     private var passed: [String: String] = [:]
 
     /// What a container has of its own.
-    private static let systemFolders = ["/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc"]
+    static let systemFolders = ["/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc"]
     /// Directories that most containers have, so that no link can take their place.
     private static let usualFolders: Set = [
         "/home", "/media", "/mnt", "/opt", "/root", "/run", "/srv", "/var", "/var/tmp",

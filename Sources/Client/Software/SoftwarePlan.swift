@@ -14,46 +14,65 @@ struct SoftwarePlan: Sendable {
     private(set) var program: String?
     /// What the task will lack.
     private(set) var warnings: [String]
+    /// The real paths of the folders from which Python imports sources.
+    let moduleFolders: [String]
+    let layout: SoftwareLayout
 
     /// Where `uv` goes: its own folder, such as `~/.local/bin`, holds unrelated programs.
     static let uvPlace = "/opt/magpie-uv"
 
-    /// Plans for a choice of at least one folder; reads only small files, and activates conda.
+    /// Asks the interpreters and activates conda; there may be no folder to send.
     ///
     /// - Throws: `InvalidInput` or `FileTreeError` for what cannot be sent.
-    init(_ choice: SoftwareChoice, command: [String], variables shell: [String: String]) throws {
-        let needs = try Self.needs(of: choice, variables: shell)
+    init(_ choice: SoftwareChoice, command: [String]) throws {
+        var needs = try SoftwareNeeds(of: choice, project: choice.project)
+        // A folder around the project has a copy of it, so that path cannot lead to /work.
+        if needs.parts.contains(where: { choice.project?.lies(in: $0.top) == true }) {
+            needs = try SoftwareNeeds(of: choice, project: nil)
+        }
         let layout = needs.layout
-        let rules = IgnoreContext(environment: shell) { Output.error("client: \($0)") }
-        let paths = needs.parts.map(\.path).distinct
+        (self.layout, moduleFolders, warnings) = (
+            layout, needs.moduleFolders, needs.warnings.distinct
+        )
+        let rules = IgnoreContext(environment: choice.variables) { Output.error("client: \($0)") }
+        let paths = needs.parts.map(\.top).distinct
         let tops = paths.filter { path in !paths.contains { $0 != path && path.lies(in: $0) } }
+        guard !tops.isEmpty else { return }
         folders = try tops.map {
             try SoftwareFolder(
-                at: $0, place: layout.place(of: $0), parts: needs.parts, rules: rules)
+                at: $0, place: layout.place(of: $0), parts: needs.parts, of: needs, rules: rules)
         }
         software.links = layout.links(beside: tops)
         software.searchPath = needs.searchPath.distinct.map(layout.place)
-        software.architecture = Self.architecture
+        // With the node's own interpreter, any node may do.
+        if needs.sendsPrograms { software.architecture = Self.architecture }
         software.systemFiles = (needs.systemFiles + layout.systemLinks(beside: tops)).distinct
             .filter { file in
                 !tops.contains(where: file.lies(in:))
             }
         variables = needs.variables.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
-        warnings = needs.warnings
         if layout.project != nil, !layout.linksProject { try relocateHooks(of: needs) }
         if let uv = choice.uv, let environment = needs.environments.first {
-            try add(uv: uv, for: layout.place(of: environment.realPath), rules: rules)
+            try add(uv: uv, for: layout.place(of: environment.realPath), needs, rules)
         }
         if command.first?.utf8.contains(UInt8(ascii: "/")) == true,
             let first = choice.command.programs.first
         {
-            program = first == choice.uv ? "uv" : place(ofProgram: first, layout)
+            program =
+                first == choice.uv
+                ? "uv"
+                : place(ofProgram: first) ?? LocalPath(first).resolved.flatMap(place(ofProgram:))
         }
         try check(against: choice.uploads)
     }
 
     /// The paths in `/work` that the folders and links take, so that no upload may have them.
     var takenPaths: [TreePath] { places.compactMap { try? TreePath($0) } }
+
+    /// Whether a real path lies in what is sent.
+    func sends(_ real: String) -> Bool {
+        folders.contains { $0.sources.contains { real.lies(in: $0.path) } }
+    }
 
     /// The software with the folders' trees.
     func view(with trees: [FileTree]) -> SoftwareView {
@@ -72,28 +91,12 @@ struct SoftwarePlan: Sendable {
         }
     }
 
-    private static func needs(of choice: SoftwareChoice, variables: [String: String]) throws
-        -> SoftwareNeeds
-    {
-        // Scripts name their environment by the path under which it was made.
-        let logicalFolder = variables["PWD"].flatMap { $0.isAbsolutePath ? $0 : nil }
-        let names =
-            choice.command.programs.map { LocalPath($0).parent.path }
-            + [logicalFolder, choice.project].compactMap { $0.map { "\($0)/.venv" } }
-            + [variables["VIRTUAL_ENV"]].compactMap { $0 }
-        func gather(project: String?) throws -> SoftwareNeeds {
-            try SoftwareNeeds(
-                of: choice.folders, names: names, project: project, home: variables["HOME"])
-        }
-        let needs = try gather(project: choice.project)
-        // A folder around the project has a copy of it, so that path cannot lead to /work.
-        let isEnclosed = needs.parts.contains { choice.project?.lies(in: $0.path) == true }
-        return isEnclosed ? try gather(project: nil) : needs
-    }
-
     /// Points editable installs at `/work`, where no link can do that.
     private mutating func relocateHooks(of needs: SoftwareNeeds) throws {
-        for hook in needs.environments.flatMap(\.importHooks) {
+        let hooks = needs.siteFolders.distinct.flatMap { LocalPath($0).entries }.filter {
+            $0.hasSuffix(".pth") || $0.hasSuffix("_finder.py") && $0.contains("/__editable__")
+        }
+        for hook in hooks {
             guard
                 let text = LocalPath(hook).content().flatMap({
                     String(validating: $0, as: UTF8.self)
@@ -105,7 +108,9 @@ struct SoftwarePlan: Sendable {
         }
     }
 
-    private mutating func add(uv: String, for environment: String, rules: IgnoreContext) throws {
+    private mutating func add(
+        uv: String, for environment: String, _ needs: SoftwareNeeds, _ rules: IgnoreContext
+    ) throws {
         // The environment is read-only, and so may be the task's home.
         variables += ["UV_NO_CACHE=1", "UV_NO_SYNC=1", "UV_PROJECT_ENVIRONMENT=\(environment)"]
         guard let real = LocalPath(uv).resolved,
@@ -122,12 +127,13 @@ struct SoftwarePlan: Sendable {
         folders.append(
             try SoftwareFolder(
                 at: LocalPath(real).parent.path, place: Self.uvPlace, parts: [.init(path: real)],
+                of: needs,
                 rules: rules))
         software.searchPath.append(Self.uvPlace)
     }
 
     /// The last name is not resolved: a link to Python must be started by its own path.
-    private func place(ofProgram path: String, _ layout: SoftwareLayout) -> String? {
+    private func place(ofProgram path: String) -> String? {
         guard let folder = LocalPath(path).parent.resolved, let name = LocalPath(path).name,
             folders.contains(where: { $0.place != Self.uvPlace && folder.lies(in: $0.path) })
         else { return nil }
@@ -149,7 +155,7 @@ struct SoftwarePlan: Sendable {
 
 extension [String] {
     /// The first of each, in order.
-    fileprivate var distinct: [String] {
+    var distinct: [String] {
         var seen: Set<String> = []
         return filter { seen.insert($0).inserted }
     }

@@ -1,6 +1,6 @@
 import Model
 
-/// The options that tie a task to the folder that it was sent from.
+/// The options that tie a task to the folder and the shell that it was sent from.
 extension SpecView {
     static let localFolderOptions: [TaskOption] = [
         TaskOption(
@@ -11,6 +11,15 @@ extension SpecView {
             ).accepting("maxItems", TaskSpec.localPathsMax),
             help: "Paths of the submitter's folder that was sent as /work. Each becomes a link to "
                 + "/work, unless the container has something there."),
+        TaskOption(
+            "local_home", nil, view: \.localHome, spec: \.localHome, type: localPath,
+            help: "The submitter's home folder. Each local path and installed folder below it is "
+                + "also linked below the task's home."),
+        TaskOption(
+            "local_variables", nil, view: \.localVariables, spec: \.localVariables,
+            type: .specList(of: .assignment(of: "KEY")),
+            help: "Those settings of environment that the client chose, as KEY=VALUE. They are "
+                + "shown with their values, and a locale that the node lacks becomes C.UTF-8."),
         TaskOption(
             "delete", .init("delete"), view: \.delete, spec: \.deletesLocally, type: .flag,
             help: "Move the sent files that the task deletes to .magpie/replaced, unless you have "

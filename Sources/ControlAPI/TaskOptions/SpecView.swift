@@ -50,6 +50,10 @@ package struct SpecView: Hashable, Sendable {
     package var files: FilesView?
     /// The paths of the submitter's folder that was sent as `/work`.
     package var localPaths: [String]?
+    /// The submitter's home folder.
+    package var localHome: String?
+    /// Those settings of `environment` that the client chose.
+    package var localVariables: [String]?
     /// Whether the inputs that the task deletes are removed from that folder too.
     package var delete: Bool?
     /// The folder of `/work` that is stored, and put back for the next attempt.
@@ -223,7 +227,7 @@ extension TaskSpec {
 
 extension OptionType where JSON == [String] {
     /// A list of the length that a spec can hold.
-    fileprivate static func specList<Element>(of element: OptionType<String, Element>) -> Self
+    static func specList<Element>(of element: OptionType<String, Element>) -> Self
     where Value == [Element] {
         list(of: element).accepting("maxItems", TaskSpec.listCountMax)
     }

@@ -15,6 +15,9 @@ struct IgnoreRules {
         case whatGitKeeps, everything, nothing
     }
 
+    /// Takes back what Git ignores, if Python can import it.
+    var modules: PythonModules?
+
     private let context: IgnoreContext?
     /// The `.magpieignore` files, from the weakest to the strongest.
     private var files: [IgnoreFile] = []
@@ -99,9 +102,10 @@ struct IgnoreRules {
         if rest == .everything || (rest == .whatGitKeeps && git.keeps(names, kind: kind)) {
             return .send
         }
-        guard kind == .folder else { return .skip }
+        guard kind == .folder else { return modules?.has(name, in: path) == true ? .send : .skip }
         let mayInclude =
             files.contains { $0.mayInclude(below: names) }
+            || modules?.mayHave(below: name, in: path) == true
             || Self.has(Array(Self.ownName.utf8), in: path + [.slash] + name)
         return mayInclude ? .search : .skip
     }

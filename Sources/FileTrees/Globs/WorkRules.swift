@@ -85,7 +85,7 @@ package final class WorkRules {
     }
 
     private func omit(_ path: TreePath, _ status: FileStatus) -> PackDecision {
-        if status.kind != nil, !path.names.contains(LocalOnlyFolder.bytecodeName[...]),
+        if status.kind != nil, !path.isBytecode,
             ignored.count < Self.ignoredCountMax
         {
             ignored.append(path)

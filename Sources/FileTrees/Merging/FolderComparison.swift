@@ -102,7 +102,7 @@ package final class FolderComparison {
 
     /// A local file that was not sent has been replaced with other content.
     func noteUnsent(_ path: TreePath) {
-        guard isWhole, !path.names.contains(where: Self.isBytecode) else { return }
+        guard isWhole, !path.isBytecode else { return }
         var top = path
         while !sentFolders.contains(top.parent) { top = top.parent }
         unsent.insert(top)
@@ -170,7 +170,7 @@ package final class FolderComparison {
 
     private func findLeftovers(at path: TreePath, in parent: OpenFile, before nanoseconds: Int64) {
         searchedCount += 1
-        guard searchedCount <= Self.searchedCountMax, !Self.isBytecode(path.name[...]),
+        guard searchedCount <= Self.searchedCountMax, !path.isBytecode,
             let status = parent.status(of: FileName(path.name))
         else { return }
         if status.kind == .folder, let inner = parent.openFolder(FileName(path.name)) {
@@ -187,10 +187,6 @@ package final class FolderComparison {
     /// A program gives the same results without its cache.
     private func isCache(_ path: TreePath) -> Bool {
         MergeHistory.exists(path.appending(ArraySlice("CACHEDIR.TAG".utf8)), in: folder)
-    }
-
-    private static func isBytecode(_ name: ArraySlice<UInt8>) -> Bool {
-        name.elementsEqual(LocalOnlyFolder.bytecodeName)
     }
 
     private static func content(of folder: OpenFile, at path: TreePath) -> [TreePath] {

@@ -68,3 +68,10 @@ package enum LocalOnlyFolder: Hashable, Sendable {
         return false
     }
 }
+
+extension TreePath {
+    /// Whether it is a `__pycache__`, or lies in one.
+    package var isBytecode: Bool {
+        bytes.contains(UInt8(ascii: "_")) && names.contains(LocalOnlyFolder.bytecodeName[...])
+    }
+}

@@ -14,6 +14,10 @@ package struct PackSource: Hashable, Sendable {
     package var omittedPaths: [TreePath] = []
     /// Folders below it that are sent although Git ignores them; `.magpieignore` outranks this.
     package var keptFolders: [TreePath] = []
+    /// The real paths of the folders on Python's path; with any, modules go although Git ignores them.
+    package var moduleFolders: [String] = []
+    /// If set, a link is sent as what it leads to, unless that is in or around one of these real paths.
+    package var keptLinkTargets: [String]?
     /// Whether every `__pycache__` below it is left out.
     package var omitsBytecode = false
     /// Whether it replaces what the walk of another source finds at its destination.

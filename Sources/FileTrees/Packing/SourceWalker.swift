@@ -8,7 +8,7 @@ struct WalkItem {
     /// The folder against which `name` is resolved.
     var folder: OpenFile
     var name: FileName
-    /// Whether `name` may be a link to the entry, which holds only for a source itself.
+    /// Whether `name` may be a link to the entry: a source itself, or one that `leadsElsewhere`.
     var follows: Bool
     var source: PackSource
 
@@ -19,6 +19,19 @@ struct WalkItem {
         let below = path.bytes.dropFirst(source.destination.bytes.count).drop { $0 == .slash }
         let needsSlash = !below.isEmpty && source.path.utf8.last != .slash
         return Array(source.path.utf8) + (needsSlash ? [.slash] : []) + below
+    }
+
+    /// Whether a link leads to something that the receiver gets only in its place.
+    fileprivate var leadsElsewhere: Bool {
+        guard let kept = source.keptLinkTargets, let end = GitFolder.resolved(localBytes)
+        else { return false }
+        let target = end.split(separator: .slash)
+        let places = kept.lazy.map { Array($0.utf8).split(separator: .slash) }
+        guard !places.contains(where: { target.starts(with: $0) || $0.starts(with: target) })
+        else { return false }
+        // A link to a folder above it is a loop.
+        let own = GitFolder.resolved(Array(localBytes.dropLast(path.name.count))) ?? end
+        return !own.split(separator: .slash).starts(with: target)
     }
 
     /// Handles a failed system call: returns if the entry was removed or replaced and that is tolerated.
@@ -35,7 +48,7 @@ struct WalkItem {
 /// Walks one source in the order of `TreePath`.
 ///
 /// Every step is relative to an open folder and follows no link, so the walk stays inside the source
-/// whatever is renamed meanwhile.
+/// whatever is renamed meanwhile; only `PackSource.keptLinkTargets` asks for more.
 final class SourceWalker {
     private struct Level {
         let item: WalkItem
@@ -120,6 +133,7 @@ final class SourceWalker {
         if levels.isEmpty, item.source.usesIgnoreRules {
             rules = try IgnoreRules(in: item.source.path, context: item.source.ignoreContext)
             rules?.keep(item.source.keptFolders)
+            rules?.modules = PythonModules(onPath: item.source.moduleFolders)
         }
         levels.append(
             Level(item: item, folder: folder, listing: listing, rules: rules, isYielded: isYielded))
@@ -136,7 +150,11 @@ final class SourceWalker {
         item.folder = levels[last].folder
         item.name = FileName(name)
         item.follows = false
-        let raw = item.folder.rawStatus(of: item.name)
+        var raw = item.folder.rawStatus(of: item.name)
+        if raw.map({ FileStatus($0).kind }) == .link, item.leadsElsewhere {
+            item.follows = true
+            raw = item.folder.rawStatus(of: item.name, follows: true)
+        }
         let cause = errno
         // An editor that saves a file may bring it back, so the packer looks again.
         item.status = raw.map { FileStatus($0) } ?? .vanished

@@ -40,6 +40,10 @@ package struct TaskSpec: Hashable, Sendable {
     package var files: TaskFiles?
     /// The paths of the submitter's folder that was sent as `/work`; they lead there in the container.
     package var localPaths: [String] = []
+    /// The submitter's home; what was sent from below it is also linked below the task's.
+    package var localHome: String?
+    /// Those settings of `environment` that the client chose; they are no secrets.
+    package var localVariables: [String] = []
     /// Whether the inputs that the task deletes are removed from the submitter's folder too.
     package var deletesLocally = false
     /// The installed folders that travel with it; a task that has them also has `files`.
@@ -113,6 +117,8 @@ package struct TaskSpec: Hashable, Sendable {
         },
         .list(93, \.localPaths, of: .text(max: TaskFiles.pathSizeBytesMax), max: localPathsMax),
         .flag(94, \.deletesLocally),
+        .optional(95, \.localHome, .text(max: TaskFiles.pathSizeBytesMax)),
+        .list(97, \.localVariables, of: text, max: listCountMax),
     ]
 
     /// The longest name of a submitter, in bytes.

@@ -203,7 +203,8 @@ struct BundleWriter {
         if let name = spec.name { settings.append("MAGPIE_TASK_NAME=\(name)") }
         if let hostname = spec.options.hostname { settings.append("HOSTNAME=\(hostname)") }
         if spec.options.terminal != nil { settings.append("TERM=xterm") }
-        return BundleWriter.merge(settings + ThreadCounts.settings(for: spec), spec.environment)
+        settings += ThreadCounts.settings(for: spec) + LauncherDefaults.settings(for: spec)
+        return BundleWriter.merge(settings, spec.environment)
     }
 
     /// Settings with others put in their places, or added.

@@ -12,13 +12,16 @@ enum ThreadCounts {
     ]
     private static let others = [
         "NUMBA_NUM_THREADS", "RAYON_NUM_THREADS", "POLARS_MAX_THREADS", "GOMAXPROCS",
-        "PYTHON_CPU_COUNT",
+        coreCount,
     ]
+    /// By this one, torchrun counts the cores.
+    private static let coreCount = "PYTHON_CPU_COUNT"
 
     /// The settings that go below a task's own; none if it has no CPU limit.
     static func settings(for spec: TaskSpec) -> [String] {
-        let count = max(1, (UInt64(spec.resources.cpuMillis) + 999) / 1_000)
-        return names(for: spec).map { "\($0)=\(count)" }
+        guard let cores = spec.namedCoreCount else { return [] }
+        let share = max(1, cores / max(1, LauncherDefaults.processCount(of: spec, cores: cores)))
+        return names(for: spec).map { "\($0)=\($0 == coreCount ? cores : share)" }
     }
 
     /// The names of those settings.

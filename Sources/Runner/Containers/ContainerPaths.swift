@@ -47,7 +47,7 @@ struct ContainerPaths: Sendable {
     /// Says how many members share the log, if several do.
     var memberCountMark: String { "\(log)/members" }
     /// The task's `/work`; in the layer, so that the layer's disk limit and ID mapping apply.
-    var work: WorkFolder { WorkFolder(directory: "\(layer)/files") }
+    var work: WorkFolder { WorkFolder(directory: "\(layer)/files", container: self) }
     /// Where the launcher pins that folder; it exists only for a container that has one.
     var workPin: String { "\(bundle)/work" }
     /// Made before the runtime is asked to start the program.

@@ -28,6 +28,7 @@ struct ContainerPlanner {
         if let spec = plan.specWithFiles(of: wanted) {
             plan = try plan.mountingWork(paths.work, for: spec)
         }
+        if let note = LocaleFallback.apply(to: &plan) { notes.append(note) }
         try bundles.checkSettings(plan)
         try bundles.checkSystemFiles(plan)
         try bundles.checkAccount(of: plan, isRootOnHost: wanted.rootfs.directoryPath != nil)

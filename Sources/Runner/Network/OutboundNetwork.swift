@@ -70,11 +70,12 @@ package enum OutboundNetwork {
         defer { close(log) }
         // In a mount namespace of the launcher's: the sandbox of slirp4netns unmounts everything, and
         // that would spread to the node's shared mounts, which under systemd are all.
-        let arguments = [
-            "--nice", "--detach", "--", path, "--configure", "--mtu=65520", "--cidr=\(subnet)",
-            "--disable-host-loopback", "--enable-sandbox", "--enable-seccomp", "--exit-fd=0",
-            "--ready-fd=3", "--netns-type=path", namespace, "tap0",
-        ]
+        let arguments =
+            ["--nice", "--detach"] + resolverOptions + [
+                "--", path, "--configure", "--mtu=65520", "--cidr=\(subnet)",
+                "--disable-host-loopback", "--enable-sandbox", "--enable-seccomp", "--exit-fd=0",
+                "--ready-fd=3", "--netns-type=path", namespace, "tap0",
+            ]
         let (parent, ready) = try Spawner.piped { (writer) throws(RunnerError) in
             try Spawner.spawn(
                 launcher, arguments, directory: "/", input: lifeline, output: log, inherited: writer
@@ -86,6 +87,15 @@ package enum OutboundNetwork {
         guard !answer.hearsAnything() else { return }
         let output = Files.text(logPath)?.split(separator: "\n").suffix(3).joined(separator: "; ")
         throw RunnerError("\(program) did not start: \(output ?? "")")
+    }
+
+    /// The sandbox of slirp4netns has only `/etc` and `/run`, so a link that leaves them gets its file.
+    private static var resolverOptions: [String] {
+        let link = "/etc/resolv.conf"
+        guard let target = Files.linkTarget(link), Files.exists(link) else { return [] }
+        let (names, real) = (Files.components(ofLink: target, in: ["etc"]), Files.realPath(link))
+        let isReached = Files.path(names) == real && ["etc", "run"].contains(names.first)
+        return isReached ? [] : ["--cover", real, link]
     }
 
     /// slirp4netns has no filter, so the task's own routing table refuses these addresses.

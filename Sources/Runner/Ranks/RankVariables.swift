@@ -58,19 +58,18 @@ struct RankVariables {
         let (shell, hosts) = (RankFolder.Item.shell.path, RankFolder.Item.openMPIHosts.path)
         return [
             "MAGPIE_RSH=\(shell)", "MAGPIE_HOSTFILE=\(hosts)",
-            "OMPI_ALLOW_RUN_AS_ROOT=1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1",
             "OMPI_MCA_orte_default_hostfile=\(hosts)", "OMPI_MCA_plm_rsh_agent=\(shell)",
             "OMPI_MCA_plm_rsh_no_tree_spawn=1",
-            // Every task would bind to its node's first cores.
-            "OMPI_MCA_hwloc_base_binding_policy=none",
             // Otherwise nodes on one machine count as one.
             "OMPI_MCA_if_base_do_not_resolve=1",
             "PRTE_MCA_prte_default_hostfile=\(hosts)", "PRTE_MCA_plm_ssh_agent=\(shell)",
-            "PRTE_MCA_plm_ssh_no_tree_spawn=1", "PRTE_MCA_hwloc_default_binding_policy=none",
+            "PRTE_MCA_plm_ssh_no_tree_spawn=1",
             "HYDRA_HOST_FILE=\(RankFolder.Item.mpichHosts.path)", "HYDRA_LAUNCHER=rsh",
             "HYDRA_LAUNCHER_EXEC=\(shell)",
             // Otherwise rank 0's variables overwrite those of the other ranks.
             "HYDRA_ENV=none",
+            // Otherwise Intel MPI fills the first host's cores, whatever its slots.
+            "I_MPI_PERHOST=\(rank.slotCount)",
         ]
     }
 

@@ -45,24 +45,50 @@ struct LayerFiles {
         try plan.software.write(
             paths, workTarget: plan.work?.target ?? [], makeDirectory: makeDirectory)
         if plan.hasNotes { try LeftoverNotes.create(for: paths) }
-        if let work = plan.work { linkLocalPaths(to: work.target) }
+        guard let work = plan.work else { return }
+        var tree = plan.tree
+        for local in plan.spec.localPaths { link(local, to: Files.path(work.target), in: &tree) }
+        linkBelowHome(in: &tree)
     }
 
-    /// Lets the submitter's paths of the folder lead to `/work`, where the container has room for them.
-    private func linkLocalPaths(to work: [String]) {
-        var tree = plan.tree
-        for local in plan.spec.localPaths {
-            guard let place = tree.resolve(local), let name = place.last,
-                !["proc", "sys", "dev"].contains(place[0]), tree.entry(local) == nil,
-                !tree.mounts.contains(where: {
-                    place.starts(with: $0.target) || $0.target.starts(with: place)
-                }),
-                let parent = place.count == 1
-                    ? upper : try? makeDirectory(Files.path(place.dropLast())),
-                symlink(Files.path(work), "\(parent)/\(name)") == 0
-            else { continue }
-            tree.addLink(at: place, to: Files.path(work))
+    /// Shows below the task's home what was sent from below the submitter's, where programs look for it.
+    private func linkBelowHome(in tree: inout RootTree) {
+        let (user, software) = (plan.account.user, plan.spec.software)
+        guard let local = plan.spec.localHome.map(Files.components), !local.isEmpty,
+            let home = tree.resolve(user.home), !home.isEmpty
+        else { return }
+        let places = (software?.links.map(\.path) ?? []) + (software?.folders.map(\.path) ?? [])
+        for path in places + plan.spec.localPaths {
+            let names = Files.components(path)
+            guard names.count > local.count, names.starts(with: local) else { continue }
+            let place = home + names.dropFirst(local.count)
+            // The task must be able to make its own caches beside a sent one.
+            for depth in (home.count + 1)..<place.count {
+                let inside = Files.path(place[..<depth])
+                guard tree.resolve(inside) == Array(place[..<depth]), isFree(place[..<depth], tree),
+                    lower.entry(inside) == nil, let folder = try? makeDirectory(inside)
+                else { continue }
+                _ = lchown(folder, user.user, user.group)
+            }
+            link(Files.path(place), to: path, in: &tree)
         }
+    }
+
+    /// Makes a link where the container has room for one.
+    private func link(_ path: String, to target: String, in tree: inout RootTree) {
+        guard let place = tree.resolve(path), let name = place.last, isFree(place[...], tree),
+            tree.entry(path) == nil,
+            !tree.mounts.contains(where: { $0.target.starts(with: place) }),
+            let parent = place.count == 1
+                ? upper : try? makeDirectory(Files.path(place.dropLast())),
+            symlink(target, "\(parent)/\(name)") == 0
+        else { return }
+        tree.addLink(at: place, to: target)
+    }
+
+    /// Whether the writable layer is what the container shows at a resolved path.
+    private func isFree(_ place: ArraySlice<String>, _ tree: RootTree) -> Bool {
+        !["proc", "sys", "dev"].contains(place.first) && tree.holder(of: Array(place)) == nil
     }
 
     private var files: [(name: String, content: [UInt8]?)] {

@@ -8,6 +8,8 @@ import Model
 struct WorkFolder: Sendable {
     /// Holds the folder and its records.
     let directory: String
+    /// The container that may have it mounted.
+    var container: ContainerPaths?
 
     /// What is mounted at `/work`, or the upper folder of the overlay there if it has `inputLayers`.
     var root: String { "\(directory)/root" }
@@ -129,8 +131,21 @@ struct WorkFolder: Sendable {
     func view<Value>(_ body: (String, PackSelection) throws -> Value) throws -> Value {
         try withChanges { changes in
             guard case .overlaid = changes else { return try body(root, changes) }
-            return try use(Overlay(layers: [root] + lowerLayers())) { try body($0, changes) }
+            let overlay = try mountedOverlay ?? Overlay(layers: [root] + lowerLayers())
+            return try use(overlay) { try body($0, changes) }
         }
+    }
+
+    /// The overlay in the namespace of a running container's monitor.
+    ///
+    /// The kernel does not define what a second one shows while the task changes the upper folder.
+    private var mountedOverlay: Overlay? {
+        guard let container, let monitor = container.monitor,
+            case let pin = Files.realPath(container.workPin), let below = Files.status(pin),
+            let overlay = try? Overlay(layers: ["/proc/\(monitor)/root\(pin)"]),
+            let shown = overlay.read(Files.status)
+        else { return nil }
+        return shown.st_dev == below.st_dev ? nil : overlay
     }
 
     /// Gives `body` what tells the task's changes in `root` from its inputs.

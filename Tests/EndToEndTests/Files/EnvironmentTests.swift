@@ -31,9 +31,10 @@ struct EnvironmentTests {
         client status first | grep 'Also sent: */work/.venv, '
         client run --here -e VIRTUAL_ENV=mine python train.py; holds out '6 mine'
         exits 1 client run --here --name second python -c 'open("data/set")'
-        said 'ignored folder data was not sent.*add: --upload data$'
-        exits 1 client run --here sh -c 'python3 train.py'
-        said 'add: --with-env --upload data$'
+        said 'data was not sent.*add: --upload data$'
+        exits 1 client run --here sh -c 'pyt""hon3 train.py'
+        said 'add: --with-env$'
+        client run --here sh -c 'python3 train.py'
         exits 1 client wait "$(client retry second)"
         """#
 
@@ -49,6 +50,61 @@ struct EnvironmentTests {
         rm -r tools; id=$(client schedule run-now nightly); client wait "$id"
         logged "$id" 'c ACGT'
         """#
+
+    /// `same COMMAND…` wants a task to print what the command prints here.
+    private static let shell = #"""
+        same() { expected=$("$@"); [ "$(client run --here ${with:-} "$@")" = "$expected" ]; }
+        export HOME=$OWN/home; mkdir -p "$HOME/project/src/own" "$HOME/lib" "$HOME/.cache/models"
+        cd "$HOME/project"; git init -q .; printf '_version.py\nlogs\n' >.gitignore
+        site=$(python3 -m site --user-site); mkdir -p "$site/own"
+        echo 'v = "old"' >"$site/own/__init__.py"; echo 'v = "user"' >"$site/other.py"
+        echo 'from ._version import v' >src/own/__init__.py; echo 'v = "new"' >src/own/_version.py
+        export PYTHONPATH=src
+        client run --here python3 -c 'import own, other; print(own.v, other.v)' >../out
+        holds ../out 'new user'; [ -z "$(find . -name __pycache__)" ]
+
+        unset LC_ALL; export LANG=C.UTF-8 TZ=Asia/Tokyo
+        same sh -c 'echo naïve | wc -m; date -d @0'; [ "$(client run sh -c 'echo "${LANG-}${TZ-}"')" = '' ]
+
+        echo weights >~/.cache/models/a; with="--with $HOME/.cache/models"
+        same sh -c 'cat ~/.cache/models/a'; with=
+        exits 1 client run --here sh -c 'cat ~/.cache/models/a'; said "add: --with $HOME/.cache/models$"
+        exits 1 client run --here sh -c 'mkdir logs; echo 1 >logs/a; echo logs/a: not found; false'
+        [ ! -s "$OWN/errors" ]
+
+        echo 'int answer(void) { return 42; }' | gcc -shared -x c -o ~/lib/libanswer.so -
+        echo 'int answer(void); int main(void) { return answer(); }' | gcc -x c -o solver - -L ~/lib -lanswer
+        exits 42 env LD_LIBRARY_PATH="$HOME/lib" client run --here ./solver
+
+        id=$(client run -d --here python3 -c 'import time; print("loss"); time.sleep(600)')
+        await logged $id loss
+        client status $id | grep '^Variables: .*LANG=C.UTF-8 PYTHONPATH=src'
+        client cancel $id
+        MAGPIE_NODE=unix:/absent client run --here -e KEY=secret --dry-run python3 >../out
+        grep "^Also sent: *$site, .* in 3 entries" ../out; grep -x 'Variable: *TZ=Asia/Tokyo' ../out
+        if grep secret ../out; then false; fi
+        """#
+
+    private static let launcher = #"""
+        show='echo $OMPI_COMM_WORLD_SIZE $OMP_NUM_THREADS $(grep Cpus_allowed_list /proc/self/status)'
+        all=$(client run grep Cpus_allowed_list /proc/self/status | xargs)
+        [ "$(client run --cpus 2 mpirun sh -c "$show" | uniq)" = "2 1 $all" ]
+        [ "$(client run --cpus 1 mpirun sh -c "$show")" = "1 1 $all" ]
+        [ "$(client run --cpus 1 mpirun -np 3 sh -c "$show" | uniq)" = "3 1 $all" ]
+        """#
+
+    @Test(
+        .enabled(
+            if: ["/usr/bin/gcc", "/usr/bin/mpirun.openmpi"].allSatisfy(
+                FileManager.default.fileExists), "needs gcc and openmpi-bin"))
+    func `a task gives the answer that the shell gives`() async throws {
+        try await TestCluster.run(of: 1, options: ["--cpus", "2"]) { cluster in
+            for (name, script) in [("shell", Self.shell), ("launcher", Self.launcher)] {
+                let folder = cluster.folder.appendingPathComponent(name)
+                try await UserShell(folder: folder, node: cluster.nodes[0]).run(script)
+            }
+        }
+    }
 
     @Test func `a project's environment and a tool run on a node`() async throws {
         try await TestCluster.run(of: 1) { cluster in

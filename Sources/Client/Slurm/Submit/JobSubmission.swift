@@ -32,6 +32,7 @@ struct JobSubmission {
             name: plan.name, submitter: origin.access.name, isArray: arguments.has("array"),
             sendsFolder: !folder.isShared, connection)
         run = try RunCommand.parse(plan.runLine(adding: runOptions + parents))
+        run.isJob = true
         run.chosenID = try await JobID.newTask(connection)
         guard !folder.isShared else { return }
         // The client cannot tell what a script starts, so it sends an environment that it may need.

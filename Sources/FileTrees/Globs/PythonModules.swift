@@ -1,0 +1,39 @@
+/// Tells which files Python can import: those in regular packages, and directly on its path.
+///
+/// Builds leave such files beside the sources, where Git ignores them: `_version.py`, or an extension.
+struct PythonModules {
+    /// The real paths of the folders on the path.
+    private let folders: [[UInt8]]
+
+    /// `nil` if there are no folders.
+    init?(onPath folders: [String]) {
+        guard !folders.isEmpty else { return nil }
+        self.folders = folders.map { Array($0.utf8) }
+    }
+
+    /// Whether a file in the folder with this real path is one of them.
+    func has(_ name: ArraySlice<UInt8>, in folder: [UInt8]) -> Bool {
+        let text = String(decoding: name, as: UTF8.self)
+        // An extension may have its libraries beside it, as `libm.so.6`.
+        let isModule = text.hasSuffix(".py") || text.hasSuffix(".so") || text.contains(".so.")
+        return isModule ? isSearched(folder) : isMetadata(folder)
+    }
+
+    /// Whether a subfolder may have any.
+    func mayHave(below name: ArraySlice<UInt8>, in folder: [UInt8]) -> Bool {
+        let path = folder + [.slash] + name
+        return folders.contains { $0 == path || $0.starts(with: path + [.slash]) }
+            || isMetadata(path) || isSearched(path) && isSearched(folder)
+    }
+
+    private func isSearched(_ folder: [UInt8]) -> Bool {
+        folders.contains(folder)
+            || OpenFile.workingDirectory.status(of: FileName(folder + "/__init__.py".utf8)) != nil
+    }
+
+    /// `setup.py develop` keeps a package's version and entry points there.
+    private func isMetadata(_ folder: [UInt8]) -> Bool {
+        folder.reversed().starts(with: ".egg-info".utf8.reversed())
+            && folder.lastIndex(of: .slash).map { folders.contains(Array(folder[..<$0])) } == true
+    }
+}

@@ -1,0 +1,57 @@
+import Model
+
+/// What `mpirun` and `torchrun` need in any container, where they take the node for their own.
+enum LauncherDefaults {
+    /// The options with which each launcher is told how many processes to start.
+    private static let mpiOptions = ["-np", "--np", "-n", "--n", "-c"]
+    private static let torchOptions = ["--nproc-per-node", "--nproc_per_node"]
+
+    /// The settings that go below a task's own.
+    static func settings(for spec: TaskSpec) -> [String] {
+        let always = [
+            "OMPI_ALLOW_RUN_AS_ROOT=1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1",
+            // Every task would bind to its node's first cores.
+            "OMPI_MCA_hwloc_base_binding_policy=none", "PRTE_MCA_hwloc_default_binding_policy=none",
+            "I_MPI_PIN=0",
+        ]
+        // With `--launcher`, a host file has the slots.
+        guard let cores = spec.namedCoreCount, spec.ranks?.hasLauncher != true else {
+            return always
+        }
+        return always + [
+            "OMPI_MCA_orte_set_default_slots=\(cores)", "PRTE_MCA_prte_set_default_slots=\(cores)",
+            // A command that asks for more processes gets them, as on a machine with more cores.
+            "OMPI_MCA_rmaps_base_oversubscribe=1",
+            "PRTE_MCA_rmaps_default_mapping_policy=:oversubscribe",
+        ]
+    }
+
+    /// Among how many processes a launcher in the command shares out these cores.
+    static func processCount(of spec: TaskSpec, cores: Int) -> Int {
+        for (index, word) in spec.command.enumerated() {
+            let rest = spec.command[index...]
+            switch Files.components(word).last {
+            case "mpirun", "mpiexec":
+                return value(of: mpiOptions, in: rest).flatMap { Int($0) } ?? cores
+            case "torchrun", "torch.distributed.run":
+                guard let count = value(of: torchOptions, in: rest) else { return 1 }
+                let gpus = Int(spec.resources.counts[ResourceCounts.gpu])
+                return Int(count) ?? (gpus > 0 && count != "cpu" ? gpus : cores)
+            default: continue
+            }
+        }
+        return 1
+    }
+
+    private static func value(of options: [String], in words: ArraySlice<String>) -> Substring? {
+        let parts = words.lazy.flatMap { $0.split(separator: "=", maxSplits: 1) }
+        return parts.drop { !options.contains(String($0)) }.dropFirst().first
+    }
+}
+
+extension TaskSpec {
+    /// Its `--cpus`, rounded up; `nil` if it has no CPU limit.
+    var namedCoreCount: Int? {
+        unnamedLimits.contains(.cpu) ? nil : max(1, (Int(resources.cpuMillis) + 999) / 1_000)
+    }
+}

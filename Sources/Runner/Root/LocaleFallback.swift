@@ -1,0 +1,45 @@
+import Model
+
+/// Replaces the locales of the submitter's shell that a container lacks.
+///
+/// With such a name, programs would fall back to `C`, and count the bytes of a text as its characters.
+enum LocaleFallback {
+    private static let fallback = "C.UTF-8"
+    private static let folder = "/usr/lib/locale"
+    /// The archive has its names at the start, behind a table of 11 KiB when it is new.
+    private static let archiveStartSizeBytes = 256 << 10
+
+    /// Changes the plan's variables; returns what the user must know.
+    static func apply(to plan: inout ContainerPlan) -> String? {
+        var missing: [String] = []
+        for setting in plan.spec.localVariables {
+            let parts = setting.split(separator: "=", maxSplits: 1).map(String.init)
+            guard parts.count == 2, parts[0] == "LANG" || parts[0].hasPrefix("LC_"),
+                let index = plan.spec.environment.lastIndex(of: setting),
+                !has(parts[1], in: plan.tree)
+            else { continue }
+            plan.spec.environment[index] = "\(parts[0])=\(fallback)"
+            missing.append(parts[1])
+        }
+        return missing.first.map {
+            "the node lacks the locale \($0), so the task has \(fallback), which sorts differently; "
+                + "generate it on the nodes, or add --env LC_ALL=\(fallback)"
+        }
+    }
+
+    private static func has(_ name: String, in tree: RootTree) -> Bool {
+        let stored = normalized(name)
+        if ["C", "POSIX", normalized(fallback)].contains(stored) { return true }
+        return [name, stored].contains { tree.entry("\(folder)/\($0)")?.isDirectory == true }
+            || tree.read("\(folder)/locale-archive", limit: archiveStartSizeBytes)?
+                .contains(Array("\0\(stored)\0".utf8)) == true
+    }
+
+    /// The C library's own spelling: `de_DE.UTF-8@euro` is `de_DE.utf8@euro`.
+    private static func normalized(_ name: String) -> String {
+        guard let dot = name.firstIndex(of: ".") else { return name }
+        let end = name[dot...].firstIndex(of: "@") ?? name.endIndex
+        let codeset = name[dot..<end].lowercased().filter { $0.isLetter || $0.isNumber }
+        return "\(name[...dot])\(codeset)\(name[end...])"
+    }
+}
