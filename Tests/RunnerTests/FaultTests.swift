@@ -397,10 +397,10 @@ struct FaultTests {
             let id = bench.newID()
             try await bench.start(id, spec)
             try await bench.wrote(id)
-            let group = bench.paths(id).group
+            // The kernel's own counter includes the forks that it is about to refuse.
             for _ in 0..<50 {
-                let sample = try #require(bench.cgroups.sample(of: group))
-                #expect(sample.processCount <= 24)
+                let living = Set(bench.processes(id)).filter(ContainerProcess.lives)
+                #expect((1...24).contains(living.count))
             }
             bench.runner.perform(id, .kill)
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 137)))

@@ -196,10 +196,11 @@ struct WorkerTests {
         async throws
     {
         try await RunnerBench.run { bench in
+            // The time of a file is up to one tick behind, and must be later than the restart.
+            let save = "pause 2; sleep 0.05; echo 2 >ckpt/step; pause 3"
             let job = try await start(
                 bench, "touch linger; RESTARTS=1 exec python3 torchrun sh worker",
-                first: "[ $RUN = 1 ] || { \(script); exit 1; }; pause 2; echo 2 >ckpt/step; pause 3"
-            )
+                first: "[ $RUN = 1 ] || { \(script); exit 1; }; \(save)")
             let activity = FolderActivity(of: try #require(job.folder)) { bench.processes(job.id) }
             activity.glance()
             try job.leave(0)
