@@ -1,6 +1,7 @@
 import ControlAPI
 import FileTrees
 import Foundation
+import Model
 import Testing
 
 @testable import Client
@@ -116,9 +117,8 @@ struct SameAnswerTests {
         #expect(run.uploads.command == ["pytest", "-q"] && run.notices.count == 1)
         #expect(home.places(run.uploads.software) == ["~/env"])
         #expect(run.spec.environment?.contains("MODE=1") == true)
-        await #expect(throws: ClientFailure.self) { [home] in
-            try await home.run("--here poetry run absent")
-        }
+        let home = home
+        await #expect(throws: ClientFailure.self) { try await home.run("--here poetry run absent") }
     }
 
     @Test mutating func `only listed variables go, and the user's own win`() async throws {
