@@ -76,6 +76,22 @@ struct MountedInputTests {
         }
     }
 
+    @Test func `a running task's files are read through its own overlay`() async throws {
+        try await RunnerBench.run { bench in
+            let id = bench.newID()
+            let script = "mv data/sub s; echo ready; sleep 600"
+            try await bench.start(id, bench.task(script, inputs: try bench.upload(Self.project)))
+            try await bench.wrote(id)
+            let program = try #require(bench.paths(id).program)
+            let own = try #require(Files.status("/proc/\(program)/root/work"))
+            let read = try bench.paths(id).work.view { top, _ in Files.status(top) }
+            #expect(read?.st_dev == own.st_dev)
+            #expect(try bench.listing(await bench.snapshot(id, "s/one")) == ["s/", "s/one=1"])
+            bench.runner.perform(id, .kill)
+            _ = try await bench.end(of: id)
+        }
+    }
+
     @Test(arguments: [false, true])
     func `a changed project is a small layer, and looks as if it were unpacked whole`(
         hasUserNamespace: Bool
