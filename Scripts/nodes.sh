@@ -92,3 +92,25 @@ succeeds() { timeout 900 client wait "$1" >/dev/null || { client status "$1" && 
 
 # nodes_of TASK: prints the nodes of a task's ranks, in order.
 nodes_of() { client status "$1" -o json | jq -r '[.ranks[].node] | join(" ")'; }
+
+# serve_rsync NUMBER...: lets these nodes receive into `$work/copies`. Only the nodes' namespaces can reach them.
+serve_rsync() {
+    local number
+    mkdir "$work/copies"
+    printf '%s\n' 'use chroot = no' 'munge symlinks = no' 'reverse lookup = no' 'log file = /dev/null' '[copies]' \
+        "path = $work/copies" 'uid = 0' 'gid = 0' 'read only = no' >"$work/rsyncd.conf"
+    for number in "$@"; do
+        nsenter "--net=/run/netns/node$number" rsync --daemon --no-detach --config "$work/rsyncd.conf" </dev/null &
+        await "rsync listens" nsenter --net=/run/netns/node1 rsync "rsync://10.99.0.$number/"
+    done
+}
+
+# copy_by_rsync DIR NUMBER...: copies from node 1 to all these at once. A search for unchanged blocks would only slow it down.
+copy_by_rsync() {
+    local number processes=()
+    for number in "${@:2}"; do
+        nsenter --net=/run/netns/node1 rsync -a --fsync --whole-file "$1/" "rsync://10.99.0.$number/copies/$number/" &
+        processes+=($!)
+    done
+    for number in "${processes[@]}"; do wait "$number"; done
+}
