@@ -28,8 +28,26 @@ struct FakeHome {
 
     /// Writes an executable file.
     func write(_ name: String, _ text: String = "x") throws {
-        try folder.write(text.replacing("~", with: path), to: name)
-        chmod("\(path)/\(name)", 0o755)
+        try write(name, bytes: Data(text.replacing("~", with: path).utf8))
+    }
+
+    func copyPython(to name: String) throws {
+        try write(name, bytes: Data(contentsOf: URL(filePath: Self.python)))
+    }
+
+    /// A program that another test starts meanwhile inherits the open file for a moment, in which
+    /// it cannot be run. The lock lasts as long.
+    private func write(_ name: String, bytes: Data) throws {
+        let file = LocalPath("\(path)/\(name)")
+        try FileManager.default.createDirectory(
+            atPath: file.parent.path, withIntermediateDirectories: true)
+        let writer = open(file.path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o755)
+        flock(writer, LOCK_EX)
+        try FileHandle(fileDescriptor: writer).write(contentsOf: bytes)
+        close(writer)
+        let reader = open(file.path, O_RDONLY | O_CLOEXEC)
+        flock(reader, LOCK_SH)
+        close(reader)
     }
 
     func link(_ name: String, to target: String) throws {
@@ -52,8 +70,7 @@ struct FakeHome {
     /// Installs a working Python outside `/usr`.
     func python(in prefix: String) throws {
         try link("\(prefix)/bin/python3", to: Self.version)
-        try FileManager.default.copyItem(
-            atPath: Self.python, toPath: "\(path)/\(prefix)/bin/\(Self.version)")
+        try copyPython(to: "\(prefix)/bin/\(Self.version)")
         for entry in LocalPath("/usr/lib/\(Self.version)").entries {
             try link("\(prefix)/lib/\(Self.version)/\(LocalPath(entry).name ?? "")", to: entry)
         }

@@ -33,7 +33,9 @@ struct SameAnswerTests {
         // Debian's build has this name for them.
         let package = "lib/python3/dist-packages/large.py"
         try home.write("pyenv/\(package)")
-        try home.venv("project/.venv", on: "~/pyenv/bin/python3")
+        try home.venv(
+            "project/.venv", on: "~/pyenv/bin/python3",
+            settings: "include-system-site-packages = false")
         home.variables["PATH"] = "~/pyenv/bin"
         for (line, isSent) in [("--here .venv/bin/python", false), ("--here python3", true)] {
             let base = try #require(try await home.software(line).folders.last)
@@ -62,21 +64,40 @@ struct SameAnswerTests {
 
     @Test mutating func `of ignored files, only importable modules go`() async throws {
         let sent = [
-            "_top.abi3.so", "src/a.egg-info/PKG-INFO", "src/a/__init__.py", "src/a/_c.so",
-            "src/a/_version.py", "src/a/made/__init__.py", "src/loose.so",
+            "_top.abi3.so", "src/a/__init__.py", "src/a/_c.so", "src/a/_version.py",
+            "src/a/locale/de/LC_MESSAGES/a.mo", "src/a/made/__init__.py", "src/a.egg-info/PKG-INFO",
+            "src/loose.so",
         ]
         let unsent = [
             "build/lib/a/__init__.py", "src/a/key.pem", "src/a/made/data.pem", "src/a/private.so",
-            "tools/_version.py",
+            "tools/_version.py", "tools/locale/de/LC_MESSAGES/a.mo",
         ]
         for name in sent + unsent { try home.write("project/\(name)") }
         try home.write(
-            "project/.gitignore", ".venv\nbuild\nmade\n*.so\n*.pem\n*.egg-info\n_version.py")
+            "project/.gitignore", ".venv\nbuild\nmade\n*.?o\n*.pem\n*.egg-info\n_version.py")
         try home.write("project/.magpieignore", "private.so")
         home.variables["PYTHONPATH"] = "~/project/src"
         let files = try FakeHome.files(try await home.plan("--here python3 train.py").sources)
         #expect(files == [".gitignore", ".magpieignore"] + sent + ["train.py"])
         #expect(try FakeHome.files(try await home.plan("--here true").sources).count == 4)
+    }
+
+    @Test func `another project's sources stay out of the task's folder`() {
+        var layout = SoftwareLayout(project: "/work/alice/model")
+        layout.moveAside(sources: ["/work/alice/library", "/work/alice/model/src", "/srv/tool"])
+        let places = ["/work/alice/library/a", "/work/alice/model/src", "/srv/tool"].map(
+            layout.place)
+        #expect(places == ["/opt/magpie-sources/work/alice/library/a", "/work/src", "/srv/tool"])
+        #expect(layout.links(beside: ["/work/alice/library"]).isEmpty)
+    }
+
+    @Test mutating func `a relative search path may lead out of the project`() async throws {
+        try home.write("library/a.py")
+        try home.write("project/src/b.py")
+        home.variables["PYTHONPATH"] = "src:../library"
+        let run = try await home.run("--here python3 train.py")
+        #expect(home.places(run.uploads.software) == ["~/library"])
+        #expect(home.shown(run.spec.environment ?? []).contains("PYTHONPATH=src:~/library"))
     }
 
     @Test func `links into an installer's cache are sent as their files`() async throws {

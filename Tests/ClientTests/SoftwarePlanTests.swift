@@ -74,8 +74,7 @@ struct SoftwarePlanTests {
         try home.write(".local/share/keys")
         try home.write("copy/pyvenv.cfg", "home = ~/.local/bin")
         try home.write("copy/bin/other")
-        try FileManager.default.copyItem(
-            atPath: FakeHome.python, toPath: "\(home.path)/copy/bin/python")
+        try home.copyPython(to: "copy/bin/python")
         let plan = try await home.software("--with ~/copy true")
         #expect(home.places(plan) == ["~/copy", "~/.local/bin", "~/.local/lib"])
     }

@@ -103,7 +103,7 @@ struct SoftwareUploadTests {
         let lines = home.shown(StatusPage(task: task, now: .now).linesForPipe)
         #expect(lines.contains("client run --with ~/project/.venv --with ~/tool true"))
         let sent = lines.filter { $0.hasPrefix("Also sent:") && $0.hasSuffix("in 3 entries") }
-        #expect(sent.map { $0.split(separator: " ")[2] } == ["/work/.venv,", "~/base,", "~/tool,"])
+        #expect(sent.map { $0.split(separator: " ")[2] } == ["/work/.venv,", "~/tool,", "~/base,"])
     }
 
     @Test(arguments: [("/a", "/a"), ("/a", "/a/b"), ("/a/b", "/a"), ("/a", "/ab")])

@@ -36,8 +36,11 @@ struct ShellVariables: Sendable {
     ) {
         let layout = software?.layout ?? SoftwareLayout(project: project)
         func place(_ path: String) -> String {
-            guard path.isAbsolutePath || project != folder && !path.isEmpty else { return path }
-            return LocalPath(path, in: folder).resolved.map(layout.place) ?? path
+            guard !path.isEmpty, let real = LocalPath(path, in: folder).resolved else {
+                return path
+            }
+            let staysValid = !path.isAbsolutePath && project == folder && real.lies(in: folder)
+            return staysValid ? path : layout.place(of: real)
         }
         func isSent(_ cache: String) -> Bool {
             let path = LocalPath(cache, in: folder)

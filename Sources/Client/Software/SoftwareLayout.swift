@@ -4,13 +4,16 @@ import Model
 
 /// Where local paths are in a task's container, and the links that keep their old names working.
 ///
-/// A path stays what it is, except that the project is `/work`.
+/// A path stays what it is, except that the project is `/work`, and no other sources are in there.
 struct SoftwareLayout {
     /// The real path of the folder that is sent as `/work`.
     let project: String?
     /// The real path of each link that was passed, and of what it finally leads to.
     private var passed: [String: String] = [:]
+    /// The real paths of the folders that are in `asidePlace`.
+    private var moved: [String] = []
 
+    private static let asidePlace = "/opt/magpie-sources"
     /// What a container has of its own.
     static let systemFolders = ["/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc"]
     /// Directories that most containers have, so that no link can take their place.
@@ -42,9 +45,19 @@ struct SoftwareLayout {
 
     /// Where a real path is in the container.
     func place(of path: String) -> String {
+        if moved.contains(where: path.lies(in:)) { return Self.asidePlace + path }
         guard let project, path.lies(in: project) else { return path }
         return LocalPath("\(TaskFiles.directory)/\(LocalPath(path).below(project))").normalized
     }
+
+    /// Moves those source folders that lie below `/work` here; pytest would take their tests for the project's.
+    mutating func moveAside(sources: [String]) {
+        guard project != nil else { return }
+        moved = sources.filter { $0.lies(in: TaskFiles.directory) && !isInProject($0) }
+    }
+
+    /// Whether import hooks name paths that the container lacks.
+    var breaksHooks: Bool { project != nil && !linksProject || !moved.isEmpty }
 
     /// Makes an absolute path work in the container too, and returns the real one.
     @discardableResult
@@ -84,18 +97,19 @@ struct SoftwareLayout {
         if let project, linksProject {
             targets[project] = TaskFiles.directory
         } else {
-            for path in folders + needed.keys where place(of: path) != path {
+            for path in folders + needed.keys where isInProject(path) && place(of: path) != path {
                 targets[path] = place(of: path)
             }
         }
         return targets.sorted { $0.key < $1.key }.map { .init(path: $0.key, target: $0.value) }
     }
 
-    /// The text of an import hook, with the project's paths as the container has them.
+    /// The text of an import hook, with its paths as the container has them.
     func relocating(_ text: String) -> String {
         func relocating(_ text: String, between separators: ArraySlice<Unicode.Scalar>) -> String {
             guard let separator = separators.first else {
-                guard text.isAbsolutePath, let real = LocalPath(text).resolved, isInProject(real)
+                guard text.isAbsolutePath, let real = LocalPath(text).resolved,
+                    isInProject(real) || place(of: real) != real
                 else { return text }
                 return place(of: real)
             }

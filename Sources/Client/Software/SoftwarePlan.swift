@@ -30,13 +30,16 @@ struct SoftwarePlan: Sendable {
         if needs.parts.contains(where: { choice.project?.lies(in: $0.top) == true }) {
             needs = try SoftwareNeeds(of: choice, project: nil)
         }
-        let layout = needs.layout
-        (self.layout, moduleFolders, warnings) = (
-            layout, needs.moduleFolders, needs.warnings.distinct
-        )
-        let rules = IgnoreContext(environment: choice.variables) { Output.error("client: \($0)") }
         let paths = needs.parts.map(\.top).distinct
         let tops = paths.filter { path in !paths.contains { $0 != path && path.lies(in: $0) } }
+        var layout = needs.layout
+        layout.moveAside(
+            sources: tops.filter { top in
+                needs.parts.allSatisfy { $0.kind == .source || !$0.path.lies(in: top) }
+            })
+        (self.layout, moduleFolders) = (layout, needs.moduleFolders)
+        warnings = needs.warnings.distinct
+        let rules = IgnoreContext(environment: choice.variables) { Output.error("client: \($0)") }
         guard !tops.isEmpty else { return }
         folders = try tops.map {
             try SoftwareFolder(
@@ -51,7 +54,7 @@ struct SoftwarePlan: Sendable {
                 !tops.contains(where: file.lies(in:))
             }
         variables = needs.variables.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
-        if layout.project != nil, !layout.linksProject { try relocateHooks(of: needs) }
+        if layout.breaksHooks { try relocateHooks(of: needs) }
         if let uv = choice.uv, let environment = needs.environments.first {
             try add(uv: uv, for: layout.place(of: environment.realPath), needs, rules)
         }
@@ -91,7 +94,7 @@ struct SoftwarePlan: Sendable {
         }
     }
 
-    /// Points editable installs at `/work`, where no link can do that.
+    /// Points editable installs at their sources' places, where no link can do that.
     private mutating func relocateHooks(of needs: SoftwareNeeds) throws {
         let hooks = needs.siteFolders.distinct.flatMap { LocalPath($0).entries }.filter {
             $0.hasSuffix(".pth") || $0.hasSuffix("_finder.py") && $0.contains("/__editable__")
@@ -101,7 +104,7 @@ struct SoftwarePlan: Sendable {
                 let text = LocalPath(hook).content().flatMap({
                     String(validating: $0, as: UTF8.self)
                 }),
-                case let relocated = needs.layout.relocating(text), relocated != text,
+                case let relocated = layout.relocating(text), relocated != text,
                 let index = folders.firstIndex(where: { hook.lies(in: $0.path) })
             else { continue }
             try folders[index].replace(hook, with: relocated)

@@ -16,7 +16,7 @@ struct PythonModules {
         let text = String(decoding: name, as: UTF8.self)
         // An extension may have its libraries beside it, as `libm.so.6`.
         let isModule = text.hasSuffix(".py") || text.hasSuffix(".so") || text.contains(".so.")
-        return isModule ? isSearched(folder) : isMetadata(folder)
+        return isModule ? isSearched(folder) : isMetadata(folder) || isCatalog(text, in: folder)
     }
 
     /// Whether a subfolder may have any.
@@ -29,6 +29,13 @@ struct PythonModules {
     private func isSearched(_ folder: [UInt8]) -> Bool {
         folders.contains(folder)
             || OpenFile.workingDirectory.status(of: FileName(folder + "/__init__.py".utf8)) != nil
+    }
+
+    /// A package's build compiles its translations into `locale/de/LC_MESSAGES`.
+    private func isCatalog(_ name: String, in folder: [UInt8]) -> Bool {
+        let names = folder.split(separator: .slash)
+        return name.hasSuffix(".mo") && names.last?.elementsEqual("LC_MESSAGES".utf8) == true
+            && isSearched(names.dropLast(3).flatMap { [.slash] + $0 })
     }
 
     /// `setup.py develop` keeps a package's version and entry points there.

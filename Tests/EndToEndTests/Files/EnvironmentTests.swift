@@ -54,6 +54,7 @@ struct EnvironmentTests {
     /// `same COMMAND…` wants a task to print what the command prints here.
     private static let shell = #"""
         same() { expected=$("$@"); [ "$(client run --here ${with:-} "$@")" = "$expected" ]; }
+        unset "${!PYTHON@}" "${!LC_@}" LANGUAGE
         export HOME=$OWN/home; mkdir -p "$HOME/project/src/own" "$HOME/lib" "$HOME/.cache/models"
         cd "$HOME/project"; git init -q .; printf '_version.py\nlogs\n' >.gitignore
         site=$(python3 -m site --user-site); mkdir -p "$site/own"
@@ -63,7 +64,7 @@ struct EnvironmentTests {
         client run --here python3 -c 'import own, other; print(own.v, other.v)' >../out
         holds ../out 'new user'; [ -z "$(find . -name __pycache__)" ]
 
-        unset LC_ALL; export LANG=C.UTF-8 TZ=Asia/Tokyo
+        export LANG=C.UTF-8 TZ=Asia/Tokyo
         same sh -c 'echo naïve | wc -m; date -d @0'; [ "$(client run sh -c 'echo "${LANG-}${TZ-}"')" = '' ]
 
         echo weights >~/.cache/models/a; with="--with $HOME/.cache/models"
