@@ -57,6 +57,19 @@ import Testing
         #expect(cluster.holders(of: inputs) == [0, 3 - first])
     }
 
+    @Test(arguments: [TreeSketch.sizeBytesMin - 1, TreeSketch.sizeBytesMin])
+    func `large uploads go to one peer, and small ones spread`(diskBytes: UInt64) throws {
+        let cluster = try FileCluster(5)
+        let holders = (1...12).map(FileCluster.tree).map { tree in
+            let stored = StoredTree(digest: tree.digest, diskBytes: diskBytes, serial: 1)
+            cluster[0].trees.insert(tree.digest)
+            cluster.tell(0, .blobs(.stored(stored)))
+            #expect(cluster.reply(0, .copyTree(tree.digest, ack: .copies(2)))?.copies == 2)
+            return cluster.holders(of: tree)
+        }
+        #expect((Set(holders).count == 1) == (diskBytes == TreeSketch.sizeBytesMin))
+    }
+
     @Test func `files are refused until an older member is forgotten, also after a restart`() throws
     {
         let cluster = try FileCluster(4, older: [3])

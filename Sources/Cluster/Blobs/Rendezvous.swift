@@ -6,7 +6,15 @@ import Model
 enum Rendezvous {
     /// The members in the order in which they should keep the blob.
     static func ranked(_ members: [NodeID], for digest: BlobDigest) -> [NodeID] {
-        let seed = digest.bytes.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+        ranked(members, seed: digest.bytes.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) })
+    }
+
+    /// The members in the order in which they should keep what comes from a node.
+    static func ranked(_ members: [NodeID], for node: NodeID) -> [NodeID] {
+        ranked(members, seed: node.value.high &+ node.value.low)
+    }
+
+    private static func ranked(_ members: [NodeID], seed: UInt64) -> [NodeID] {
         let weighted = members.map { member in
             var generator = SeededGenerator(
                 seed: seed ^ member.value.high ^ member.value.low &* 0x9E37_79B9_7F4A_7C15)

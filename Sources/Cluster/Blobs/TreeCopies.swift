@@ -47,12 +47,13 @@ struct TreeCopies: Sendable {
     /// How long a peer may be silent before another one is asked as well.
     private static let silenceMax: Duration = .seconds(1)
 
+    private let node: NodeID
     private let timing: BlobTiming
     private var waits: [UInt64: Wait] = [:]
     private var waitCounts: [BlobDigest: Int] = [:]
 
-    init(timing: BlobTiming) {
-        self.timing = timing
+    init(node: NodeID, timing: BlobTiming) {
+        (self.node, self.timing) = (node, timing)
     }
 
     var count: Int { waits.count }
@@ -138,13 +139,24 @@ struct TreeCopies: Sendable {
         if more > 0 {
             let asked = Set(wait.asked.map(\.node))
             let rest = peers.filter { !asked.contains($0) }
-            let ranked = Rendezvous.ranked(rest, for: wait.request.tree)
+            let ranked = ranked(rest, for: wait)
             let first = ranked.filter { $0 == wait.preferred }
             added = Array((first + ranked.filter { $0 != wait.preferred }).prefix(more))
         }
         guard !pending.isEmpty || !added.isEmpty else { return finish(id) }
         waits[id]?.asked += added.map { Peer(node: $0, lastHeard: now, lastProgress: now) }
         return added.map { .send(blobs: .keep(id, wait.request), to: $0) }
+    }
+
+    /// Large uploads and checkpoints come in versions that share most blobs, so all go to the same peers.
+    private func ranked(_ peers: [NodeID], for wait: Wait) -> [NodeID] {
+        let hasVersions =
+            switch wait.owner {
+            case .client, .submission, .checkpoint: true
+            case .outputs, .repair: false
+            }
+        return hasVersions && wait.request.diskBytes >= TreeSketch.sizeBytesMin
+            ? Rendezvous.ranked(peers, for: node) : Rendezvous.ranked(peers, for: wait.request.tree)
     }
 
     private func isPending(_ peer: Peer, _ peers: [NodeID]) -> Bool {

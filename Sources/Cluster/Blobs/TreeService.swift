@@ -63,7 +63,7 @@ struct TreeService: Sendable {
         mutation = configuration.mutation
         index = TreeIndex(mutation: mutation)
         stored = TreeRetention(timing: timing)
-        copies = TreeCopies(timing: timing)
+        copies = TreeCopies(node: node, timing: timing)
         repair = TreeRepair(timing: timing)
         self.counter = counter
         for record in table.records { _ = index.update(record, table) }
