@@ -95,6 +95,16 @@ extension World {
 
     // MARK: Bounds
 
+    /// Whether a member has resumed from a checkpoint, and only its row names an earlier attempt's files.
+    private func keepsEarlierFiles(_ chunk: TaskID) -> Bool {
+        machines.contains { machine in
+            guard machine.disk[.task, chunk.value.bytes] != nil, let row = machine.node?.task(chunk)
+            else { return false }
+            return row.checkpoint != nil
+                && row.attempts.dropLast().contains { $0.outputs.files != nil }
+        }
+    }
+
     /// Something that a node or the lock still keeps of an ended array, and must not.
     private func leftover(of job: Job) -> String? {
         guard let ledger = arrayChecker.ledgers[job.id] else { return nil }
@@ -102,11 +112,11 @@ extension World {
         let origin = parts.birth(ofChunk: 0).origin
         let isCollected = checker.isCollected(job.id)
         // A failed or lost chunk stays as long as its array.
-        let staying =
-            isCollected
-            ? []
-            : ledger.closes.filter { [.failed, .lost].contains($1.kind) }
-                .map(\.key)
+        let staying = ledger.closes.filter { number, outcome in
+            !isCollected
+                && ([.failed, .lost].contains(outcome.kind)
+                    || keepsEarlierFiles(parts.id(ofChunk: number)))
+        }.map(\.key)
         let going = ledger.closes.keys.filter { !staying.contains($0) }.sorted()
         let pages = isCollected ? Set(going.map { $0 / ResultPage.chunkCount }).sorted() : []
         let rows = going.map(parts.id(ofChunk:)) + pages.map(parts.id(ofPage:))
