@@ -14,6 +14,8 @@ struct TreeDownload {
 
     /// How many pages are searched for missing data at a time.
     private static let pagesAtOnceMax = 32
+    /// From this many blobs on, a second connection receives while the first one hashes and writes.
+    private static let splitCountMin = 16
 
     init(_ tree: BlobDigest, from source: PeerBlobs, into store: BlobStore) {
         self.tree = tree
@@ -55,7 +57,17 @@ struct TreeDownload {
     }
 
     private func download(_ blobs: [BlobDigest]) async throws {
+        guard blobs.count >= Self.splitCountMin else { return try await receive(blobs) }
+        try await withThrowingDiscardingTaskGroup { group in
+            for half in [blobs[..<(blobs.count / 2)], blobs[(blobs.count / 2)...]] {
+                group.addTask { try await receive(Array(half)) }
+            }
+        }
+    }
+
+    private func receive(_ blobs: [BlobDigest]) async throws {
         try await source.receive(blobs) { [writer] digest, sizeBytes, pieces in
+            try Task.checkCancellation()
             guard sizeBytes <= UInt64(TreeLimits.blobSizeBytesMax) else {
                 throw PeerBlobs.wrongBytes(of: digest)
             }
