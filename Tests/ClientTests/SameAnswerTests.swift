@@ -96,7 +96,6 @@ struct SameAnswerTests {
         try home.write("project/src/b.py")
         home.variables["PYTHONPATH"] = "src:../library"
         let run = try await home.run("--here python3 train.py")
-        #expect(home.places(run.uploads.software) == ["~/library"])
         #expect(home.shown(run.spec.environment ?? []).contains("PYTHONPATH=src:~/library"))
     }
 
@@ -171,6 +170,66 @@ struct SameAnswerTests {
             home.shown(try await home.run("--here sort").notices).first?.hasSuffix("--with ~/mpi")
                 == true)
         #expect(try await home.run("--here --with ~/mpi sort").notices == [])
+        try home.write("bin/sort")
+        home.variables["PATH"] = "~/bin:/usr/bin"
+        let notices = home.shown(try await home.run("--here sh -c true|sort").notices)
+        #expect(notices.first?.hasSuffix("--with ~/bin") == true, "never the whole home")
+    }
+
+    @Test(arguments: [
+        ". ${HOME}/envs/o/bin/activate", "source \"$HOME/envs/o/bin/activate\"",
+        "export PATH=$HOME/envs/o/bin:$PATH",
+    ])
+    mutating func `a script's own environment goes along`(line: String) async throws {
+        try home.venv("envs/o")
+        try home.write("project/job.sh", "python train.py\n\(line)\npython train.py")
+        #expect(home.places(try await home.software("--here sh job.sh")) == ["~/envs/o"])
+        home.activate("project/.venv")
+        #expect(
+            home.places(try await home.software("--here sh job.sh")) == ["/work/.venv", "~/envs/o"])
+    }
+
+    @Test mutating func `a script is told that poetry and conda find nothing in a task`()
+        async throws
+    {
+        try home.venv("tool")
+        try home.write("bin/poetry", "#!~/tool/bin/python")
+        home.variables["PATH"] = "~/bin:/usr/bin"
+        for words in ["poetry run", "conda activate"] {
+            let run = try await home.run("--here sh -c \(words.replacing(" ", with: "+"))+x")
+            #expect(run.uploads.software == nil && run.notices.first?.hasPrefix(words) == true)
+        }
+    }
+
+    @Test mutating func `uv is asked whether its environment is up to date`() async throws {
+        try home.write(
+            "bin/uv", "#!/bin/sh\n[ \"$*\" != 'sync --check --inexact --offline --extra a' ]")
+        home.variables["PATH"] = "~/bin"
+        for (options, isStale) in [
+            ("-q --extra a", true), ("--no-sync --extra a", false), ("-q", false),
+        ] {
+            let notices = try await home.run("--here uv run \(options) pytest --frozen").notices
+            #expect(notices.contains { $0.hasSuffix("run: uv sync --extra a") } == isStale)
+        }
+    }
+
+    @Test mutating func `an empty library of R is no error, and its start-up files are named`()
+        async throws
+    {
+        try home.write("bin/Rscript", "#!/bin/sh\necho base=/usr/lib; echo installed=~/library")
+        try home.write(".Rprofile")
+        #expect(mkdir("\(home.path)/library", 0o755) == 0)
+        home.variables["PATH"] = "~/bin"
+        let run = try await home.run("--here Rscript a.R")
+        #expect(run.uploads.software == nil && run.notices.first?.contains("~/.Rprofile") == true)
+        #expect(try await home.run("--here Rscript --vanilla a.R").notices == [])
+    }
+
+    @Test func `an ignored program that a launcher starts is sent`() async throws {
+        try home.write("project/solver")
+        try home.write("project/.gitignore", ".*\nsolver")
+        let plan = try await home.plan("--here mpirun -np 2 ./solver")
+        #expect(try FakeHome.files(plan.sources) == ["solver", "train.py"])
     }
 
     @Test(arguments: [
@@ -184,6 +243,9 @@ struct SameAnswerTests {
             "We couldn't connect to 'https://huggingface.co', nor find cached files",
             "--with ~/.cache/huggingface"
         ),
+        ("ModuleNotFoundError: No module named 'data'", "--upload data"),
+        ("File \"<frozen os>\"\nKeyError: 'SEED'", "--env SEED"), ("KeyError: 'SEED'", nil),
+        ("job.sh: line 2: SEED: unbound variable", "--env SEED"),
         ("ModuleNotFoundError: No module named 'absent'", nil), ("wrote data/a", nil),
         ("cat: data/b: No such file or directory", nil), ("train.py: cannot open x", nil),
         ("no data found in directory", nil), ("cat: /etc/passwd: No such file", nil),
@@ -197,6 +259,7 @@ struct SameAnswerTests {
         }
         try home.write("project/.gitignore", ".venv\ndata\nkept/*\n!.gitkeep")
         home.variables.merge(["PATH": "~/tools:/usr/bin", "LD_LIBRARY_PATH": "~/libs"]) { $1 }
+        home.variables["SEED"] = "1"
         let left = try await home.run("--here sh -c false").leftBehind
         let hint = left.hint(for: "a\n\(output)\nb", since: .max)
         #expect(hint.map { home.shown([$0])[0].components(separatedBy: "add: ")[1] } == option)

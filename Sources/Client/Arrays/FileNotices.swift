@@ -65,7 +65,7 @@ extension RemarkView {
         switch OutputRemark.Cause(rawValue: cause) {
         case .deletedInputs: false
         case .noResult: hasFiles
-        case .memoryKill, .killedWriter, .strayFiles, nil: true
+        case .memoryKill, .killedWriter, .strayFiles, .missingLocale, nil: true
         }
     }
 }

@@ -56,10 +56,10 @@ struct UploadPlan: Sendable {
         sources = try RepositoryUpload.completing(sources)
         try checkpoints.check(sources)
         notices = try checkpoints.notices(sources)
-        if files.isGiven, !files.here,
-            (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true
+        if files.isGiven, (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true,
+            let word = files.here ? LocalCommand.wrappedProgram(of: command, in: folder) : script
         {
-            try addScript(in: folder)
+            try add(argument: word, in: folder)
         }
         guard let word = command.first, !word.isAbsolutePath, word.utf8.contains(UInt8(ascii: "/"))
         else { return }
@@ -96,15 +96,18 @@ struct UploadPlan: Sendable {
         }
     }
 
-    /// Adds the script of a command such as `python3 train.py`, unless the uploads have its path.
-    private mutating func addScript(in folder: String) throws {
+    /// The script of a command such as `python3 train.py`.
+    private var script: String? {
         guard let name = command.first.flatMap({ LocalPath($0).name }),
-            Self.interpreters.contains(String(name.prefix { $0.isLetter })),
-            let word = command.dropFirst().first(where: { !$0.hasPrefix("-") }),
-            !word.isAbsolutePath
-        else { return }
+            Self.interpreters.contains(String(name.prefix { $0.isLetter }))
+        else { return nil }
+        return command.dropFirst().first { !$0.hasPrefix("-") }
+    }
+
+    /// Adds a file that the command runs, unless the uploads have its path.
+    private mutating func add(argument word: String, in folder: String) throws {
         let script = LocalPath(word, in: folder)
-        guard script.type == S_IFREG, let names = script.namesInsideFolder,
+        guard !word.isAbsolutePath, script.type == S_IFREG, let names = script.namesInsideFolder,
             let path = try? TreePath(names.joined(separator: "/")), try occupant(of: path) == nil,
             software?.takenPaths.contains(where: { $0.contains(path) }) != true
         else { return }

@@ -64,7 +64,10 @@ struct RunPlan {
                 environment = chosen.settings + environment
                 spec.localVariables = chosen.settings
             }
-            if !hasOwnRoot { notices += Self.shadowNotice(choice, spec, software) }
+            if !hasOwnRoot, !files.withoutEnv {
+                notices += SoftwareNotices(choice: choice, plan: software, folder: real).lines(
+                    for: spec.command)
+            }
         }
         spec.environment = environment.isEmpty ? nil : environment
         (self.spec, self.notices) = (spec, notices + (software?.warnings ?? []) + uploads.notices)
@@ -83,23 +86,6 @@ struct RunPlan {
                 ? "what the command needs" : choice.folders.joined(separator: ", ")
             throw ClientFailure(run: "cannot send \(subject): \(error.cause)\(way)")
         }
-    }
-
-    /// Says that the command's name will mean the system's program, and not the user's own.
-    private static func shadowNotice(
-        _ choice: SoftwareChoice, _ spec: SpecView, _ software: SoftwarePlan?
-    ) -> [String] {
-        guard let word = spec.command.first, !word.contains("/"),
-            let program = choice.command.programs.first, let real = LocalPath(program).resolved,
-            !SoftwareLayout(project: nil).isSystem(real), LocalPath("/usr/bin/\(word)").type != nil,
-            software?.sends(real) != true, choice.python == nil, choice.r == nil, choice.uv == nil,
-            PythonEnvironment(holding: program) == nil
-        else { return [] }
-        let bin = LocalPath(real).parent
-        return [
-            "\(RunLine.quoted(program)) is not sent, so the task runs the node's \(word); to send "
-                + "yours, add: --with \(RunLine.quoted(bin.name == "bin" ? bin.parent.path : bin.path))"
-        ]
     }
 
     /// What `--dry-run` prints; it walks all folders, and reads no file.

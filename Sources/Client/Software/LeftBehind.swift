@@ -31,18 +31,32 @@ struct LeftBehind: Sendable {
 
     /// One line for the output of a task that was submitted at this time, since 1970.
     func hint(for output: String, since nanoseconds: Int64) -> String? {
-        for line in output.split(whereSeparator: \.isNewline).reversed() {
-            guard let (thing, option) = find(in: String(line), since: nanoseconds) else { continue }
-            return "\(thing) was not sent; to send it, add: \(option)"
+        for line in output.split(whereSeparator: \.isNewline).reversed().map(String.init) {
+            guard
+                let (thing, option) = variable(in: line, of: output)
+                    ?? find(in: line, since: nanoseconds)
+            else { continue }
+            let manner = option.hasPrefix("--with ") ? " read-only" : ""
+            return "\(thing) was not sent; to send it\(manner), add: \(option)"
         }
         return nil
+    }
+
+    /// A variable of the shell that Python's `os.environ` or a shell's `set -u` has missed.
+    private func variable(in line: String, of output: String) -> (thing: String, option: String)? {
+        let isOfPython = ["<frozen os>", "/os.py"].contains(where: output.contains)
+        let name = variables.keys.sorted().first {
+            isOfPython && line == "KeyError: '\($0)'" || line.hasSuffix(": \($0): unbound variable")
+                || line.hasSuffix(": \($0): parameter not set")
+        }
+        return name.map { ("the variable \($0)", "--env \(RunLine.quoted($0))") }
     }
 
     private func find(in line: String, since start: Int64) -> (thing: String, option: String)? {
         let lower = line.lowercased()
         if lower.contains("huggingface"), lower.contains("cache") { return modelCache }
         guard Self.signs.contains(where: lower.contains) else { return nil }
-        for name in Self.names(in: line) {
+        for name in Self.names(in: line) where !ProjectRunner.tools.contains(name) {
             let isProgram = ["not found", "command not found"].contains {
                 line.contains("\(name): \($0)")
             }
@@ -54,7 +68,10 @@ struct LeftBehind: Sendable {
             }
             let searched = isProgram ? "PATH" : name.contains(".so") ? "LD_LIBRARY_PATH" : ""
             let folders = name.contains("/") ? [] : variables[searched]?.fields(separatedBy: ":")
-            let paths = (folders ?? []).map { "\($0)/\(name)" } + localPaths(of: name)
+            let paths =
+                lower.contains("no module named")
+                ? modulePaths(of: name)
+                : (folders ?? []).map { "\($0)/\(name)" } + localPaths(of: name)
             guard hasFiles,
                 let path = paths.first(where: { Self.existed($0, at: start, in: folder) }),
                 let found = option(for: LocalPath(path, in: folder).path)
@@ -84,6 +101,13 @@ struct LeftBehind: Sendable {
         }
         return (name.lies(in: TaskFiles.directory) ? [path.below(TaskFiles.directory)] : [])
             + [name] + [inHome].compactMap { $0 }
+    }
+
+    /// The paths on this machine from which Python may import a module.
+    private func modulePaths(of name: String) -> [String] {
+        let tops = plan.sources.first?.moduleFolders ?? []
+        return (tops + [folder]).map { "\($0)/\(name.replacing(".", with: "/"))" }
+            .flatMap { ["\($0).py", $0] }
     }
 
     /// What the task has made is newer.

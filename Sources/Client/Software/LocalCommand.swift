@@ -9,6 +9,10 @@ struct LocalCommand {
     private(set) var uv: String?
     /// The programs that are named to a launcher or a shell, or in the folder's scripts and Makefile.
     private(set) var mentioned: [String] = []
+    /// The Pythons among them whose environments a script activates.
+    private(set) var activated: [String] = []
+    /// Words of a script, such as `conda activate`, that find no environment on a node.
+    private(set) var deadActivation: String?
 
     /// As much of a `#!` line as Linux reads.
     private static let lineSizeBytesMax = 256
@@ -24,22 +28,61 @@ struct LocalCommand {
         "xargs", "parallel", "xvfb-run",
     ]
 
+    /// Programs that may start anything, whatever their arguments say.
+    private static let interpreters = shells.union([
+        "make", "find", "perl", "Rscript", "ruby", "node", "julia",
+    ])
+
     /// Follows a command from the absolute `folder`.
-    init(_ command: [String], in folder: String, searchPath: [String]) {
+    init(_ command: [String], in folder: String, searchPath: [String], home: String? = nil) {
         follow(command, in: folder, searchPath: searchPath)
         var (pending, seen) = (
             Self.wordsToRun(by: programs, command, in: folder)[...], Set<String>()
         )
-        while seen.count < Self.wordCountMax, let word = pending.popFirst() {
-            // A script that activates an environment runs its Python.
-            let name = word.hasSuffix("/bin/activate") ? "\(word.dropLast(8))python" : word
+        while seen.count < Self.wordCountMax, var word = pending.popFirst() {
+            if let home, word.hasPrefix("~/") { word = home + word.dropFirst() }
+            if let dead = Self.deadActivation(word, before: pending.first, in: folder) {
+                deadActivation = deadActivation ?? dead
+                continue
+            }
+            // A script that activates an environment, or puts it on its PATH, runs its Python.
+            let bin = word.hasSuffix("/bin/activate") ? String(word.dropLast(9)) : word
+            let name = bin.hasSuffix("/bin") ? "\(bin)/python" : word
             let words = name == "uv" && pending.first == "run" ? [name, "run"] : [name]
             guard seen.insert(words.joined(separator: " ")).inserted else { continue }
             let inner = LocalCommand(only: words, in: folder, searchPath: searchPath)
             uv = uv ?? inner.uv
             mentioned += inner.programs
+            if name != word { activated += inner.programs.prefix(1) }
             pending += Self.wordsToRun(by: inner.programs, [], in: folder)
         }
+    }
+
+    /// Whether it may start programs that its words do not show.
+    var isOpenEnded: Bool {
+        (programs + mentioned).contains { Self.interpreters.contains(LocalPath($0).name ?? "") }
+    }
+
+    /// The word that a wrapper such as `mpirun` starts, if that is the relative path of a program.
+    static func wrappedProgram(of command: [String], in folder: String) -> String? {
+        guard wrappers.contains(command.first.flatMap { LocalPath($0).name } ?? "")
+        else { return nil }
+        return command.dropFirst().first {
+            !$0.isAbsolutePath && find($0, in: folder, searchPath: ["."]) != nil
+        }
+    }
+
+    private static func deadActivation(_ word: String, before next: String?, in folder: String)
+        -> String?
+    {
+        if word.hasSuffix("/bin/activate") {
+            let top = LocalPath(word, in: folder).parent.parent.path
+            return PythonEnvironment(at: top)?.isCondaRoot == true ? "conda's activate" : nil
+        }
+        guard let name = LocalPath(word).name, ProjectRunner.tools.contains(name), let next,
+            ["run", "activate"].contains(next)
+        else { return nil }
+        return "\(name) \(next)"
     }
 
     private init(only command: [String], in folder: String, searchPath: [String]) {
@@ -92,6 +135,9 @@ struct LocalCommand {
         let lines = (command.dropFirst().map { Array($0.utf8) } + scripts)
             .flatMap { $0.split(separator: UInt8(ascii: "\n")) }
         return lines.filter { $0.first { $0 > UInt8(ascii: " ") } != UInt8(ascii: "#") }
+            .map {
+                $0.replacing("${HOME}".utf8, with: "~".utf8).replacing("$HOME".utf8, with: "~".utf8)
+            }
             .flatMap { $0.split(whereSeparator: " \t\r\"'`;|&<>(){}=:@$,".utf8.contains) }
             .map { String(decoding: $0.drop { $0 == UInt8(ascii: "-") }, as: UTF8.self) }
     }

@@ -14,7 +14,8 @@ struct ProjectRunner {
     /// The line for the user.
     let notice: String
 
-    private static let tools: Set = ["poetry", "pixi", "conda", "mamba", "micromamba"]
+    /// The programs that have such a command.
+    static let tools: Set = ["poetry", "pixi", "conda", "mamba", "micromamba"]
     private static let optionsWithValue: Set = [
         "-n", "--name", "-p", "--prefix", "-r", "--root-prefix", "-e", "--environment", "-m",
         "--manifest-path",

@@ -53,7 +53,8 @@ struct SoftwareChoice {
         let hasOwnRoot = spec.image != nil || spec.rootfs != nil
         let searchPath = variables["PATH"]?.fields(separatedBy: ":") ?? []
         let commandPath = hasOwnRoot && !files.withEnv ? [] : searchPath
-        command = LocalCommand(words, in: folder, searchPath: commandPath)
+        let home = variables["HOME"]
+        command = LocalCommand(words, in: folder, searchPath: commandPath, home: home)
         for case let (key, value)? in (spec.environment ?? []).map(\.keyAndValue)
         where ShellVariables.searchPaths.contains(key) {
             self.variables[key] = value
@@ -65,10 +66,11 @@ struct SoftwareChoice {
         if !named.isEmpty {
             // The task has these first on its PATH.
             let bins = folders.flatMap { ["\($0)/bin", $0] }
-            command = LocalCommand(words, in: folder, searchPath: bins + commandPath)
+            command = LocalCommand(words, in: folder, searchPath: bins + commandPath, home: home)
         }
         if !hasOwnRoot, !files.withoutEnv, files.here || files.namesSoftware {
             chooseForCommand(sendsEnvironment: files.here && own == nil)
+            if files.here { chooseForScripts() }
         }
         if folders.contains(where: { PythonEnvironment(at: $0) != nil }) {
             // A Makefile or a script may call uv, too.
@@ -107,8 +109,7 @@ struct SoftwareChoice {
     private mutating func chooseForCommand(sendsEnvironment: Bool) {
         let programs = command.programs + command.mentioned
         if let used = usedEnvironments.first {
-            let isNamed = folders.contains { LocalPath($0).resolved == used.realPath }
-            if sendsEnvironment, !isNamed, isWanted(used) { folders.append(used.path) }
+            if sendsEnvironment { add(used) }
         } else if sendsEnvironment {
             python = programs.lazy.compactMap(Self.python(behind:)).first
         }
@@ -121,6 +122,22 @@ struct SoftwareChoice {
         let own = programs.filter { PythonEnvironment(holding: $0) == nil && $0 != python }
             .compactMap { LocalPath($0).resolved }.filter { sent.contains(where: $0.lies(in:)) }
         binaries = Array(own.distinct.prefix(Self.binaryCountMax))
+    }
+
+    private mutating func chooseForScripts() {
+        if command.isOpenEnded, let active = PythonEnvironment(activeIn: variables),
+            !active.isCondaRoot, !folders.contains(where: { PythonEnvironment(at: $0) != nil })
+        {
+            add(active)
+        }
+        for environment in command.activated.compactMap(PythonEnvironment.init(holding:)) {
+            add(environment)
+        }
+    }
+
+    private mutating func add(_ environment: PythonEnvironment) {
+        let isChosen = folders.contains { LocalPath($0).resolved == environment.realPath }
+        if !isChosen, isWanted(environment) { folders.append(environment.path) }
     }
 
     /// The Python that a program is, or that runs it if it is a version manager's stand-in.

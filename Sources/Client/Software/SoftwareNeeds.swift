@@ -133,9 +133,8 @@ struct SoftwareNeeds {
             add(installed: path, python: python)
         }
         for path in report[.source] + report[.modules] {
-            guard let real = needed(path), !layout.isInProject(real), isNarrow(real) else {
-                continue
-            }
+            guard let real = needed(path), !layout.isInProject(real), hasCode(real), isNarrow(real)
+            else { continue }
             parts.append(.init(path: real, kind: .source, interpreter: python))
         }
         moduleFolders += report[.modules].compactMap { LocalPath($0).resolved }
@@ -195,7 +194,7 @@ struct SoftwareNeeds {
 
     private mutating func add(installed path: String, python: String?) {
         guard LocalPath(path).type == S_IFDIR else { return add(file: path) }
-        guard let real = needed(path), real != layout.project, isNarrow(real),
+        guard let real = needed(path), real != layout.project, hasCode(real), isNarrow(real),
             !choice.uploads.contains(where: { $0.lies(in: layout.place(of: real)) })
         else { return }
         parts.append(.init(path: real, kind: .installed, interpreter: python))
@@ -217,6 +216,11 @@ struct SoftwareNeeds {
         else { return nil }
         layout.reach(path)
         return parts.contains { $0.kind != .source && $0.contains(real) } ? nil : real
+    }
+
+    /// An empty folder makes no tree.
+    private func hasCode(_ real: String) -> Bool {
+        LocalPath(real).entries.contains { !$0.hasSuffix("/__pycache__") }
     }
 
     /// Whether a folder may be mounted; warns if not.

@@ -12,6 +12,8 @@ package struct OutputRemark: Hashable, Sendable {
         case noResult = "no_result"
         /// It deleted files that were sent.
         case deletedInputs = "deleted_inputs"
+        /// The node lacks the locale of the submitter's shell.
+        case missingLocale = "missing_locale"
 
         /// How it is stored.
         var letter: Character {
@@ -21,13 +23,14 @@ package struct OutputRemark: Hashable, Sendable {
             case .strayFiles: "s"
             case .noResult: "n"
             case .deletedInputs: "d"
+            case .missingLocale: "l"
             }
         }
     }
 
     /// The cause.
     package let cause: Cause
-    /// The paths, for people; empty if there are none, or there was no room for them.
+    /// The paths or names, for people; empty if there are none, or there was no room for them.
     package let detail: String
 
     /// Describes a remark.
@@ -51,6 +54,9 @@ package struct OutputRemark: Hashable, Sendable {
         case .deletedInputs:
             "files that were sent were deleted\(paths); copying the results home removes them "
                 + "there only if the task has --delete"
+        case .missingLocale:
+            "the node lacks your locale\(paths); the task had C.UTF-8, which sorts and formats "
+                + "differently; generate yours on the nodes, or add --env LC_ALL=C.UTF-8"
         }
     }
 }

@@ -60,6 +60,8 @@ struct ContainerPaths: Sendable {
     var parentMark: String { "\(bundle)/parent" }
     /// Exists if `/work` is the submitter's folder, as with `--here`.
     var hereMark: String { "\(bundle)/here" }
+    /// Names the submitter's locale, if the container has another in its place.
+    var missingLocaleFile: String { "\(bundle)/missing-locale" }
     /// The exit code of a program whose exit a stop holds back.
     var heldExitFile: String { "\(bundle)/held-exit" }
     var failureMark: String { "\(bundle)/failure" }

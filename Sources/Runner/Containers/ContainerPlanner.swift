@@ -28,7 +28,9 @@ struct ContainerPlanner {
         if let spec = plan.specWithFiles(of: wanted) {
             plan = try plan.mountingWork(paths.work, for: spec)
         }
-        if let note = LocaleFallback.apply(to: &plan) { notes.append(note) }
+        if let locale = LocaleFallback.apply(to: &plan) {
+            try Files.write(text: locale, to: paths.missingLocaleFile)
+        }
         try bundles.checkSettings(plan)
         try bundles.checkSystemFiles(plan)
         try bundles.checkAccount(of: plan, isRootOnHost: wanted.rootfs.directoryPath != nil)

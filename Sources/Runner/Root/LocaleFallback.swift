@@ -9,7 +9,7 @@ enum LocaleFallback {
     /// The archive has its names at the start, behind a table of 11 KiB when it is new.
     private static let archiveStartSizeBytes = 256 << 10
 
-    /// Changes the plan's variables; returns what the user must know.
+    /// Changes the plan's variables; returns the first locale that is missing.
     static func apply(to plan: inout ContainerPlan) -> String? {
         var missing: [String] = []
         for setting in plan.spec.localVariables {
@@ -21,10 +21,7 @@ enum LocaleFallback {
             plan.spec.environment[index] = "\(parts[0])=\(fallback)"
             missing.append(parts[1])
         }
-        return missing.first.map {
-            "the node lacks the locale \($0), so the task has \(fallback), which sorts differently; "
-                + "generate it on the nodes, or add --env LC_ALL=\(fallback)"
-        }
+        return missing.first
     }
 
     private static func has(_ name: String, in tree: RootTree) -> Bool {

@@ -34,6 +34,11 @@ struct OutputRemarks {
         if isHere, let files = strayFiles().text {
             remarks.append(OutputRemark(.strayFiles, detail: files))
         }
+        if let locale = Files.read(paths.missingLocaleFile) {
+            var tally = PathTally()
+            tally.add(locale)
+            remarks.append(OutputRemark(.missingLocale, detail: tally.text ?? ""))
+        }
         return remarks
             + stored.filter {
                 $0.cause == .noResult ? isSuccess : $0.cause != .deletedInputs || isHere

@@ -54,7 +54,7 @@ struct EnvironmentTests {
     /// `same COMMAND…` wants a task to print what the command prints here.
     private static let shell = #"""
         same() { expected=$("$@"); [ "$(client run --here ${with:-} "$@")" = "$expected" ]; }
-        unset "${!PYTHON@}" "${!LC_@}" LANGUAGE
+        unset LANGUAGE $(env | grep -Eo '^(PYTHON|LC_)[A-Z_]+')
         export HOME=$OWN/home; mkdir -p "$HOME/project/src/own" "$HOME/lib" "$HOME/.cache/models"
         cd "$HOME/project"; git init -q .; printf '_version.py\nlogs\n' >.gitignore
         site=$(python3 -m site --user-site); mkdir -p "$site/own"
@@ -66,6 +66,10 @@ struct EnvironmentTests {
 
         export LANG=C.UTF-8 TZ=Asia/Tokyo
         same sh -c 'echo naïve | wc -m; date -d @0'; [ "$(client run sh -c 'echo "${LANG-}${TZ-}"')" = '' ]
+
+        mkdir ~/locales; cp -r /usr/lib/locale/C.utf8 ~/locales/xx_XX.UTF-8
+        exits 0 env LOCPATH="$HOME/locales" LANG=xx_XX.UTF-8 client run --here true
+        said 'the node lacks your locale: .*xx_XX'
 
         echo weights >~/.cache/models/a; with="--with $HOME/.cache/models"
         same sh -c 'cat ~/.cache/models/a'; with=
