@@ -35,8 +35,9 @@ struct FakeHome {
         try write(name, bytes: Data(contentsOf: URL(filePath: Self.python)))
     }
 
-    /// A program that another test starts meanwhile inherits the open file for a moment, in which
-    /// it cannot be run. The lock lasts as long.
+    /// Returns when the file can be run.
+    ///
+    /// A program that another test starts meanwhile has it open for a moment, and so holds the lock.
     private func write(_ name: String, bytes: Data) throws {
         let file = LocalPath("\(path)/\(name)")
         try FileManager.default.createDirectory(

@@ -56,7 +56,7 @@ struct SoftwareNotices {
         }
     }
 
-    /// They may hold tokens. R prefers those of the current folder.
+    /// Those of the home stay behind, since they may hold tokens; R prefers the current folder's.
     private var startFilesOfR: String? {
         guard let r = choice.r, !r.options.contains("--vanilla"),
             let home = choice.variables["HOME"]
