@@ -216,7 +216,7 @@ struct SameAnswerTests {
     @Test mutating func `an empty library of R is no error, and its start-up files are named`()
         async throws
     {
-        try home.write("bin/Rscript", "#!/bin/sh\necho base=/usr/lib; echo installed=~/library")
+        try home.write("bin/Rscript", "#!/bin/sh\necho base=/usr/lib/R; echo installed=~/library")
         try home.write(".Rprofile")
         #expect(mkdir("\(home.path)/library", 0o755) == 0)
         home.variables["PATH"] = "~/bin"

@@ -50,7 +50,8 @@ import Testing
     /// In 1861 a session keeps a forfeited claim; in 1203 a stale node cancels a member that has run.
     ///
     /// In 126 a restarted sole voter, whose clock is fast, reaches none of its peers.
-    @Test(arguments: ["1861", "1203", "126"])
+    /// In 256 a member that has resumed from a checkpoint keeps its row.
+    @Test(arguments: ["1861", "1203", "126", "256"])
     func `a seed that has shown a fault is clean`(seed: String) async throws {
         let options = ["--nodes", "3-5", "--tasks", "40", "--faults", "all", "--ranks"]
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
