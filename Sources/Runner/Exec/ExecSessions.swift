@@ -127,7 +127,7 @@ final class ExecSessions: @unchecked Sendable {
             calls = calls.filter { !($0.value.isInput && $0.value.container == id) }
             return found + [inputs.removeValue(forKey: id)].compactMap { $0 }
         }
-        for pump in pumps { pump.close() }
+        for pump in pumps { pump.closeUnlessFinished() }
     }
 
     /// Ends all programs of clients, and waits until they have: nothing of them outlives the daemon.
