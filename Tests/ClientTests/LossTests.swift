@@ -124,6 +124,17 @@ import Testing
     }
 
     @Test(arguments: [false, true])
+    func `input may be cut off if the task ends before the client is back`(isBack: Bool) {
+        var input = PendingInput(isTyped: false, isSent: true)
+        input.heard(at: .now)
+        input.connected(at: 0)
+        input.missedNode()
+        if isBack { input.connected(at: 0) }
+        input.taskEnded(at: .now)
+        #expect((input.loss == nil) == isBack)
+    }
+
+    @Test(arguments: [false, true])
     func `what a node has taken is not sent again when it is back`(isTyped: Bool) {
         var input = PendingInput(isTyped: isTyped, isSent: true)
         input.read([1, 2, 3])

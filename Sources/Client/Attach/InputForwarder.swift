@@ -95,6 +95,7 @@ final class InputForwarder: @unchecked Sendable {
                 if await isOver(task, error) { return }
             } catch {
                 // The node is away; whoever reads the task's output tells of it.
+                if !(error is ServerError) { lock.withLock { pending.missedNode() } }
             }
             lock.withLock { call = nil }
             try? await Task.sleep(for: InputForwarder.pause)

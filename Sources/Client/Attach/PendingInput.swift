@@ -14,6 +14,9 @@ struct PendingInput {
     private let isTyped: Bool
     /// When a task last waited for its input, or did not run yet; `nil` when nobody asks.
     private var lastSign: ContinuousClock.Instant?
+    /// Whether a call was open, and whether the node could not be reached since the last one began.
+    private var wasConnected = false
+    private var isCutOff = false
 
     /// After how long without a sign of it a task's input may have ended: its node waits for
     /// `ExecSessionCommand.silenceMax`, and may have heard of us for the last time a little earlier.
@@ -36,6 +39,7 @@ struct PendingInput {
 
     /// A call to the program has begun: its node has taken the input up to there.
     mutating func connected(at taken: UInt64) {
+        (wasConnected, isCutOff) = (true, false)
         let isKnown = taken >= place && taken - place <= UInt64(bytes.count)
         guard isKnown || isTyped else {
             return lose("some of the input was lost on its way to the task")
@@ -55,16 +59,25 @@ struct PendingInput {
     /// The task waits for its input, or does not run yet.
     mutating func heard(at now: ContinuousClock.Instant) { lastSign = now }
 
+    /// The node could not be reached.
+    mutating func missedNode() { isCutOff = wasConnected }
+
     /// The task has ended.
     ///
     /// What it did not want to read is no loss; but its input may have been ended for it while nobody
     /// could send any.
     mutating func taskEnded(at now: ContinuousClock.Instant) {
         defer { lastSign = nil }
-        guard let lastSign, !isTyped, now - lastSign >= PendingInput.absenceMax else { return }
-        lose(
-            "the task's node was unreachable, so the task may not have received all of "
-                + "its input")
+        guard let lastSign, !isTyped else { return }
+        if now - lastSign >= PendingInput.absenceMax {
+            lose(
+                "the task's node was unreachable, so the task may not have received all of "
+                    + "its input")
+        } else if isCutOff {
+            lose(
+                "the task ended while the node was unreachable; if the daemon on its node "
+                    + "restarted, its input was closed early")
+        }
     }
 
     /// No more input arrives, for this reason; the first one counts.
