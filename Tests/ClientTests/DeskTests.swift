@@ -122,5 +122,7 @@ import TreeFixtures
         task.checkpointWarning = CheckpointWarningView(cause: "no_space", message: "it is full")
         let lines = CheckpointNotices().lines(about: task)
         #expect(lines.count == 2 && !lines.joined().contains("checkpoint"), "\(lines)")
+        let spec = task.spec.take()
+        #expect(CheckpointNotices(for: spec).lines(about: task) == lines)
     }
 }

@@ -4,6 +4,10 @@ import Synchronization
 /// Tells the user of an attached run what goes wrong with checkpoints, and where later attempts begin.
 final class CheckpointNotices: Sendable {
     private let told = Mutex<Set<String>>([])
+    /// What was submitted, which decides the words; a task comes without it from some routes.
+    private let spec: SpecView?
+
+    init(for spec: SpecView? = nil) { self.spec = spec }
 
     /// Prints what is new about the task; each cause is told once for each attempt.
     func show(of task: TaskView) {
@@ -11,6 +15,8 @@ final class CheckpointNotices: Sendable {
     }
 
     func lines(about task: TaskView) -> [String] {
+        var task = task
+        task.spec = task.spec ?? spec
         var news: [(key: String, line: String)] = task.attempts.compactMap { attempt in
             guard let began = attempt.began,
                 attempt.attempt > 1 || began.checkpoint != nil || began.caveat != nil

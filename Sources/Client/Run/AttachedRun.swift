@@ -23,7 +23,7 @@ struct AttachedRun {
     /// - Throws: `ExitCode` with the task's code, or `ClientFailure`.
     func run() async throws {
         defer { terminal?.restore() }
-        let checkpoints = CheckpointNotices()
+        let checkpoints = CheckpointNotices(for: submission.request.spec)
         let isUrgent = typing != nil || task.ranks?.count == 1
         let lines = LogLines(isTagged: isTagged, urgentRank: isUrgent ? 0 : nil)
         let desk = submission.desk(of: task)

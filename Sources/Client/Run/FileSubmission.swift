@@ -16,7 +16,7 @@ struct FileSubmission {
     let entries: EntryList?
     /// The request as it is without the files.
     private var plain: SubmitRequest
-    private var request: SubmitRequest
+    private(set) var request: SubmitRequest
     private var cache: UploadCache?
     /// Why the program was not sent along.
     private var omission: String?
