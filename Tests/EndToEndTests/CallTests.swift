@@ -131,7 +131,7 @@ struct CallTests {
     }
 
     @Test func `nothing of a program outlives its client or its daemons`() async throws {
-        try await TestCluster.run(of: 2) { cluster in
+        try await TestCluster.run(of: 2, options: TestCluster.longLease) { cluster in
             let id = try await sleeper(cluster)
             let seconds = Int.random(in: 100_000_000...999_999_999)
             let script = "setsid sleep \(seconds) & echo ready; sleep \(seconds)"

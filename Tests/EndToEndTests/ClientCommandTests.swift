@@ -169,7 +169,7 @@ struct ClientCommandTests {
     }
 
     @Test func `who follows events hears the end, and stops when nobody reads`() async throws {
-        try await TestCluster.run(of: 1) { cluster in
+        try await TestCluster.run(of: 1, options: TestCluster.longLease) { cluster in
             let node = cluster.nodes[0]
             let file = cluster.shared.appendingPathComponent("go").path
             let reply = try await node.client(
@@ -237,7 +237,7 @@ struct ClientCommandTests {
     @Test func `Ctrl-C is passed on, twice it cancels, and a lost daemon harms nothing`()
         async throws
     {
-        try await TestCluster.run(of: 2) { cluster in
+        try await TestCluster.run(of: 2, options: TestCluster.longLease) { cluster in
             let node = cluster.nodes[0]
             let errors = cluster.folder.appendingPathComponent("errors")
             let once = try await Program.watchClient(

@@ -145,7 +145,7 @@ struct DaemonLifeTests {
     }
 
     @Test func `a daemon comes back as itself, and its tasks do not notice`() async throws {
-        try await TestCluster.run(of: 2) { cluster in
+        try await TestCluster.run(of: 2, options: TestCluster.longLease) { cluster in
             let first = cluster.nodes[0]
             let file = cluster.shared.appendingPathComponent("go").path
             let reply = try await first.client(

@@ -136,7 +136,7 @@ struct MainJobTests {
     }
 
     @Test func `a daemon that restarts takes its running tasks over`() async throws {
-        try await TestCluster.run(of: 1) { cluster in
+        try await TestCluster.run(of: 1, options: TestCluster.longLease) { cluster in
             let node = cluster.nodes[0]
             let file = cluster.shared.appendingPathComponent("go").path
             let reply = try await node.client(

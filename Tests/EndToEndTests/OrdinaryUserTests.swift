@@ -106,7 +106,7 @@ struct OrdinaryUserTests {
 
     @Test(arguments: TestUser.Kind.allCases)
     func `tasks outlive their daemon, which finds them again`(kind: TestUser.Kind) async throws {
-        try await run(kind) { cluster, _ in
+        try await run(kind, options: TestCluster.longLease) { cluster, _ in
             let node = cluster.nodes[0]
             let id = try await submit(["sleep", "1000"], to: node)
             try await waitUntilRunning(id, cluster)
@@ -209,14 +209,15 @@ struct OrdinaryUserTests {
     // MARK: Helpers
 
     private func run(
-        _ kind: TestUser.Kind, _ body: (TestCluster, TestUser) async throws -> Void
+        _ kind: TestUser.Kind, options: [String] = [],
+        _ body: (TestCluster, TestUser) async throws -> Void
     ) async throws {
         let folder = FileManager.default.temporaryDirectory
             .appendingPathComponent("magpie-user-\(UUID().uuidString.prefix(8))")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: folder) }
         let user = try TestUser(kind, in: folder)
-        try await TestCluster.run(of: 1, user: user) { cluster in
+        try await TestCluster.run(of: 1, options: options, user: user) { cluster in
             try await body(cluster, user)
         }
     }

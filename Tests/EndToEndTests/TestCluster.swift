@@ -9,6 +9,8 @@ struct TestCluster: Sendable {
 
     /// Whether this machine can run containers for tests: root is needed.
     static let canRunContainers = geteuid() == 0
+    /// The options of a cluster whose tasks must outlast a daemon's restart on a busy machine.
+    static let longLease = ["--profile", "lan"]
 
     /// Runs `body` on a fresh cluster of `count` nodes, then removes all of it.
     ///

@@ -245,6 +245,9 @@ struct ContainerTests {
             let id = bench.newID()
             let begun = now()
             try await bench.start(id, TaskSpec(command: ["sleep", "100"]))
+            try await bench.eventually("the parent has started the program") {
+                bench.paths(id).program != bench.paths(id).parent
+            }
             let started = now()
             bench.runner.shutdown()
             try bench.restart()
@@ -443,51 +446,6 @@ struct ContainerTests {
             let whole = await bench.runner.readLog(
                 flood, from: .at(.beginning), waitAtMost: .zero)
             #expect(whole?.hasGap(after: .at(.beginning)) == true)
-        }
-    }
-
-    /// How much of a log is kept for whoever has yet to read it, where that is tested.
-    private static let unreadSizeBytesMax: UInt64 = 1 << 20
-
-    /// Has somebody wait for output, and read none of it before it has many times its usual size.
-    private func floodReader(_ bench: RunnerBench) async throws -> ContainerID {
-        let id = bench.newID()
-        try await bench.create(id, TaskSpec(command: ["seq", "50000"]))
-        let nothing = await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero)
-        #expect(nothing?.entries == [])
-        bench.runner.perform(id, .start)
-        #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 0)))
-        return id
-    }
-
-    @Test func `what somebody has yet to read is kept beyond a log's usual size`() async throws {
-        try await RunnerBench.run { configuration in
-            configuration.logSizeBytesMax = RunnerConfiguration.logSizeBytesMin
-        } _: { bench in
-            let id = try await floodReader(bench)
-            let text = await bench.log(id).map(\.text).joined()
-            let isWhole = text == (1...50_000).map { "\($0)\n" }.joined()
-            #expect(isWhole, "\(text.utf8.count) bytes, from \(text.prefix(20))")
-        }
-    }
-
-    @Test func `whoever reads too late is told, for what is kept for him has a bound`()
-        async throws
-    {
-        try await RunnerBench.run { configuration in
-            configuration.logSizeBytesMax = RunnerConfiguration.logSizeBytesMin
-            configuration.logUnreadSizeBytesMax = ContainerTests.unreadSizeBytesMax
-        } _: { bench in
-            let id = try await floodReader(bench)
-            let log = bench.paths(id).log
-            // Files take whole blocks.
-            let bound = ContainerTests.unreadSizeBytesMax + (256 << 10)
-            try await bench.eventually("the log is within its bound") {
-                RunnerBench.diskUse(of: log) <= bound
-            }
-            #expect(RunnerBench.diskUse(of: log) > RunnerConfiguration.logSizeBytesMin * 2)
-            let late = await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero)
-            #expect(late?.hasGap(after: .at(.beginning)) == true)
         }
     }
 }

@@ -102,7 +102,7 @@ struct FileTests {
         let mount = MountPoint()
         defer { mount.remove() }
         try await TestCluster.run(
-            of: 1,
+            of: 1, options: TestCluster.longLease,
             preparing: { try mount.make(at: $0.nodes[0].dataDirectory, megabytes: 400) },
             afterwards: { mount.remove() }
         ) { cluster in

@@ -1,0 +1,59 @@
+import Glibc
+import Model
+import Testing
+
+@testable import Runner
+
+/// A log keeps what its reader has yet to read; needs root, and says so where it is skipped.
+@Suite(
+    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .timeLimit(.minutes(30)))
+struct UnreadLogTests {
+    /// How much of a log is kept for whoever has yet to read it, where that is tested.
+    private static let unreadSizeBytesMax: UInt64 = 1 << 20
+
+    /// Has somebody wait for output, and read none of it before it has many times its usual size.
+    private func floodReader(_ bench: RunnerBench) async throws -> ContainerID {
+        let id = bench.newID()
+        try await bench.create(id, TaskSpec(command: ["seq", "50000"]))
+        let nothing = await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero)
+        #expect(nothing?.entries == [])
+        bench.runner.perform(id, .start)
+        #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 0)))
+        return id
+    }
+
+    @Test func `what somebody has yet to read is kept beyond a log's usual size`() async throws {
+        try await RunnerBench.run { configuration in
+            configuration.logSizeBytesMax = RunnerConfiguration.logSizeBytesMin
+        } _: { bench in
+            let id = try await floodReader(bench)
+            let text = await bench.log(id).map(\.text).joined()
+            let isWhole = text == (1...50_000).map { "\($0)\n" }.joined()
+            #expect(isWhole, "\(text.utf8.count) bytes, from \(text.prefix(20))")
+        }
+    }
+
+    @Test func `whoever reads too late is told, for what is kept for him has a bound`()
+        async throws
+    {
+        try await RunnerBench.run { configuration in
+            configuration.logSizeBytesMax = RunnerConfiguration.logSizeBytesMin
+            configuration.logUnreadSizeBytesMax = Self.unreadSizeBytesMax
+        } _: { bench in
+            let id = try await floodReader(bench)
+            let log = bench.paths(id).log
+            // Files take whole blocks.
+            let bound = Self.unreadSizeBytesMax + (256 << 10)
+            try await bench.eventually("the log is within its bound") {
+                RunnerBench.diskUse(of: log) <= bound
+            }
+            #expect(RunnerBench.diskUse(of: log) > RunnerConfiguration.logSizeBytesMin * 2)
+            // The oldest segment is the last that a trim removes.
+            try await bench.eventually("a reader is told of the gap") {
+                await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero)?
+                    .hasGap(after: .at(.beginning)) == true
+            }
+        }
+    }
+}
